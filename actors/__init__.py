@@ -9,9 +9,9 @@ The library is independent of ``orchestrator``, which is built on it. The number
   actor), ``mailbox`` (bounds and overflow policies), ``runtime`` (the services that actors share), ``cell`` (the
   runtime state of one actor), ``worker`` (the tasks that run handlers), ``parked`` (how idle workers wait), ``current``
   (the running actor), ``asks`` (pending replies), ``dead_letters``, ``heap`` (keeps freed memory).
-- Life cycle: ``supervision`` (child specs and strategies as data), ``overseer`` (creates instances), ``lifecycle``
-  (starts and stops them), ``keeper`` (restarts them), ``keyed`` (an actor for each key), ``exit`` (why they ended),
-  ``links``, ``owned`` (their tasks), ``abandon`` (work that nobody waits for), ``timer``, ``clock``, ``drain``
+- Life cycle: ``supervision`` (child specs and strategies as data), ``instances`` (creates them), ``lifecycle``
+  (starts and stops them), ``restart_manager`` (restarts them), ``keyed`` (an actor for each key), ``exit`` (why they
+  ended), ``links``, ``owned`` (their tasks), ``abandon`` (work that nobody waits for), ``timer``, ``clock``, ``drain``
   (finishes work before a stop), ``shutdown`` (the end of a system), ``signals`` (SIGTERM).
 - Other processes and machines: ``remoting``. State that outlives the process: ``durable``.
 - Observability: ``log``, ``statistics``, ``metrics`` (Prometheus), ``spans`` (OpenTelemetry), ``watchdog`` (blocked
@@ -25,7 +25,7 @@ Two groups of modules import each other, partly for types only. ``tests/actors/t
 
 - ``cell``, ``ref``, ``runtime``, ``current``, ``durable.claims``: a ref leads to its actor's cell, the cell knows its
   own ref, and both use the runtime, which lists the cells and the claims on their keys.
-- ``actor``, ``context``, ``system``, ``overseer`` and ``elsewhere``, ``placement``, ``process`` of ``remoting``: an
+- ``actor``, ``context``, ``system``, ``instances`` and ``key_proxy``, ``placement``, ``process`` of ``remoting``: an
   actor reaches the system through its context, and the system creates actors.
 """
 
@@ -195,11 +195,11 @@ __all__ = [
     "wait",
 ]
 
-_LATER = {"Jobs": "jobs", **dict.fromkeys(("Job", "JobRules", "JobState", "JobStatus", "submit"), "job")}
+_LAZY_MODULES = {"Jobs": "jobs", **dict.fromkeys(("Job", "JobRules", "JobState", "JobStatus", "submit"), "job")}
 """The module of each rarely used name. The module is imported only when the name is first used."""
 
 
 def __getattr__(name: str) -> object:
-    if name not in _LATER:
+    if name not in _LAZY_MODULES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module(f"{__name__}.{_LATER[name]}"), name)
+    return getattr(import_module(f"{__name__}.{_LAZY_MODULES[name]}"), name)

@@ -32,19 +32,19 @@ class Abandonable:
 
     async def __aenter__(self) -> None:
         if self.abandoned:
-            raise _refusal()
+            raise _build_abandoned_error()
         await self._timeout.__aenter__()
         self._inside = True
 
     async def __aexit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+        self, error_type: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
         self._inside = False
         try:
-            await self._timeout.__aexit__(kind, error, traceback)
+            await self._timeout.__aexit__(error_type, error, traceback)
         except TimeoutError:
-            raise _refusal() from None
+            raise _build_abandoned_error() from None
 
 
-def _refusal() -> Refused:
+def _build_abandoned_error() -> Refused:
     return Refused(ABANDONED, "the asker does not wait any more")

@@ -12,7 +12,7 @@ def accepted_types(cls: type, root: type) -> tuple[type, ...] | None:
     It may accept any type if it has no annotation, or if the annotation is ``Any`` or a type that is not known at run
     time. The result is also None for a class without ``receive``, because its constructor may assign the method.
     """
-    found: list[type] = []
+    accepted: list[type] = []
     for base in cls.__mro__[: cls.__mro__.index(root)]:
         receive = vars(base).get("receive")
         if receive is None:
@@ -20,8 +20,8 @@ def accepted_types(cls: type, root: type) -> tuple[type, ...] | None:
         types = annotated_types(receive)
         if types is None:
             return None
-        found += types
-    return tuple(found) or None
+        accepted += types
+    return tuple(accepted) or None
 
 
 def annotated_types(receive: Any) -> list[type] | None:

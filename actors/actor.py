@@ -48,6 +48,6 @@ class Actor:
         """Whether a drain has to wait for work that the actor keeps outside its mailbox."""
         return False
 
-    def _overrides(self, hook: str) -> bool:
+    def _overrides_hook(self, hook: str) -> bool:
         """Whether the subclass overrides the method named ``hook``; if not, the library does not call it."""
         return getattr(type(self), hook) is not getattr(Actor, hook)

@@ -48,12 +48,12 @@ def find(name: str) -> Callable[..., Any] | None:
     """Import the function named ``module:qualified.name``; None if there is none."""
     module, _, path = name.partition(":")
     try:
-        found: Any = importlib.import_module(module)
+        target: Any = importlib.import_module(module)
         for part in path.split("."):
-            found = getattr(found, part)
+            target = getattr(target, part)
     except (ImportError, AttributeError, ValueError):
         return None
-    return found if callable(found) else None
+    return target if callable(target) else None
 
 
 class BlockingPool(Actor):
@@ -83,9 +83,11 @@ class BlockingPool(Actor):
         seconds = math.inf if deadline is None else deadline - self.context.clock.monotonic()
         scope = anyio.CancelScope(deadline=anyio.current_time() + seconds)
         when_asker_left(self.context._cell, scope.cancel)
-        return self.context.later(self._run(function, message.args, scope), message.function)
+        return self.context.later(self._run_in_worker(function, message.args, scope), message.function)
 
-    async def _run(self, function: Callable[..., Any], args: tuple[Any, ...], scope: anyio.CancelScope) -> Any:
+    async def _run_in_worker(
+        self, function: Callable[..., Any], args: tuple[Any, ...], scope: anyio.CancelScope
+    ) -> Any:
         with scope:
             if self._where is Where.THREAD:
                 return await asyncio.get_running_loop().run_in_executor(self._threads, function, *args)

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from actors.codec import Frame, Routes, UrgentFrame
 from actors.errors import MailboxFull
 from actors.exit import CRASHED, KILLED, Exit
-from actors.links import Linked, part
+from actors.links import Linked, propagate_exit
 from actors.log import log
 from actors.mailbox import Box, Policy
 from actors.message import Message
@@ -55,7 +55,7 @@ class Watcher(Protocol):
 
 
 class IdleTimer(Protocol):
-    """Measures how long an actor has been idle: ``timer.Silence``."""
+    """Measures how long an actor has been idle: ``timer.IdleTimeout``."""
 
     def touch(self) -> None: ...
     def cancel(self) -> None: ...
@@ -71,24 +71,24 @@ class Instance(Protocol):
 
     _starts: bool
 
-    def _overrides(self, hook: str) -> bool: ...
+    def _overrides_hook(self, hook: str) -> bool: ...
 
 
-class Children(Protocol):
-    """The children of one actor and their restarts: ``keeper.Keeper``."""
+class ChildManager(Protocol):
+    """The children of one actor and their restarts: ``RestartManager``."""
 
     children: dict[str, Cell]
     numbers: dict[str, int]
 
     def ended(self, cell: Cell, exit_: Exit) -> None: ...
     def remove(self, cell: Cell) -> None: ...
-    async def end_restart(self, cell: Cell) -> None: ...
+    async def finish_pending_restart(self, cell: Cell) -> None: ...
     async def stop_children(self) -> None: ...
 
 
 class Cell:
     __slots__ = (
-        "_kind",
+        "_last_kind",
         "actor",
         "asked",
         "asking",
@@ -137,7 +137,7 @@ class Cell:
         self.system = system
         self.parent = parent
         self.name = name
-        self._kind = ""  # the class of the last instance
+        self._last_kind = ""  # the class of the last instance
         self.path = path
         self.spec = spec
         self.box = Box(spec.mailbox, system.tap is not None)
@@ -165,9 +165,9 @@ class Cell:
         self.cancelled = False  # by the library
         # The instance and what it owns, written by the modules that manage them
         self.actor: Instance | None = None
-        self.receive: Callable[[Any], Any] = _no_instance
+        self.receive: Callable[[Any], Any] = _receive_without_instance
         self.routes: Routes  # how to decode each message type that the instance accepts
-        self.keeper: Children | None = None
+        self.keeper: ChildManager | None = None
         self.links: dict[Linked, None] | None = None
         self.tasks: dict[asyncio.Future[Any], bool] | None = None  # the value says whether a drain waits for the task
         self.timers: dict[Handle, None] | None = None
@@ -175,7 +175,7 @@ class Cell:
         self.source: random.Random | None = None
         self.stash: deque[Frame] | None = None
         self.envelopes = NO_ENVELOPES  # the encoded envelope of each message type that the actor sends
-        # Statistics, written by ``worker``, ``keeper`` and ``owned``
+        # Statistics, written by ``worker``, ``restart_manager`` and ``owned``
         self.restarts = 0
         self.crashes = 0
         self.handled = 0
@@ -187,7 +187,7 @@ class Cell:
     def become_starting(self) -> None:
         """Enter the state ``STARTING``, in which the calling task creates and starts an instance."""
         if self.state is not ENDED:
-            raise self._illegal(STARTING)
+            raise self._build_transition_error(STARTING)
         self.state = STARTING
         self.exit = None
         self.worker = asyncio.current_task(self.system.loop)
@@ -195,7 +195,7 @@ class Cell:
     def become_running(self) -> None:
         """The instance has started: handle messages from now on."""
         if self.state is not STARTING:
-            raise self._illegal(RUNNING)
+            raise self._build_transition_error(RUNNING)
         self.state = RUNNING
         self.worker = self.asking = self.trace = None
         if self.handler_ended is not None:
@@ -209,16 +209,16 @@ class Cell:
             self.interrupted = False
 
     def become_ended(self) -> None:
-        """There is no running instance any more; the parent's keeper decides about a restart."""
+        """There is no running instance any more; the parent's restart manager decides about a restart."""
         if self.state is not RUNNING and self.state is not STARTING:
-            raise self._illegal(ENDED)
+            raise self._build_transition_error(ENDED)
         self.state = ENDED
         self.interrupted = self.scheduled = True
 
     def become_stopping(self) -> None:
         """Enter the state ``STOPPING``: the actor is being stopped for good."""
         if self.state is STOPPING or self.state is DEAD:
-            raise self._illegal(STOPPING)
+            raise self._build_transition_error(STOPPING)
         self.state = STOPPING
         self.closed = self.interrupted = self.scheduled = True
         self.box.close()
@@ -226,13 +226,13 @@ class Cell:
     def become_dead(self, exit_: Exit) -> None:
         """Enter the state ``DEAD``: the actor has ended for good."""
         if self.state is RUNNING or self.state is DEAD:
-            raise self._illegal(DEAD)
+            raise self._build_transition_error(DEAD)
         self.state = DEAD
         self.closed = self.interrupted = self.scheduled = True
         self.box.close()
         self.exit = exit_
 
-    def _illegal(self, state: State) -> RuntimeError:
+    def _build_transition_error(self, state: State) -> RuntimeError:
         return RuntimeError(f"{self.path} is {self.state.value} and cannot become {state.value}")
 
     def is_dead(self) -> bool:
@@ -245,7 +245,7 @@ class Cell:
             await asyncio.shield(self.dead)
 
     def end(self, exit_: Exit, error: BaseException | None = None) -> None:
-        """End the running instance: stop handling messages and hand it to the parent's keeper."""
+        """End the running instance: stop handling messages and hand it to the parent's restart manager."""
         if self.state is STARTING:
             self.note_exit(exit_)
             return
@@ -264,9 +264,9 @@ class Cell:
                 exc_info=None if getattr(error, "explained", False) else error,
             )
         self.cancel_handler()
-        keeper = self.parent and self.parent.keeper
-        assert keeper, "only a child can end"
-        keeper.ended(self, exit_)
+        restart_manager = self.parent and self.parent.keeper
+        assert restart_manager, "only a child can end"
+        restart_manager.ended(self, exit_)
 
     def note_exit(self, exit_: Exit) -> None:
         """Note how the instance ends; the first reason counts."""
@@ -292,7 +292,7 @@ class Cell:
 
     def release_instance(self) -> Instance | None:
         """Detach and return the instance, after its tasks and children have ended."""
-        self._kind = self.kind
+        self._last_kind = self.kind
         actor, self.actor = self.actor, None
         self.keeper = self.signals = None
         self.unstash()
@@ -357,7 +357,7 @@ class Cell:
         """Record that a pending ``context.later`` reply was sent or given up."""
         if self.silence is not None:
             self.silence.touch()
-        self._continue(1)
+        self._release_reply_slots(1)
 
     def pause(self, until: Ref[Any]) -> None:
         """Wait for ``until``: handle only signals until ``resume`` is called or the instance ends."""
@@ -370,9 +370,9 @@ class Cell:
         self.held = None
         if self.worker is None:
             self.asking = None
-        self._continue(self.spec.later)
+        self._release_reply_slots(self.spec.later)
 
-    def _continue(self, replies: int) -> None:
+    def _release_reply_slots(self, replies: int) -> None:
         self.pending_replies -= replies
         if self.pending_replies < self.spec.later and self.state is RUNNING:
             self.interrupted = bool(self.signals)
@@ -416,9 +416,9 @@ class Cell:
                 box.dropped += 1
                 system.dead_letters.publish(self.path, frame, "full")
                 return False
-            room = system.loop.create_future()
-            box.wait_for_room(frame, urgent, room, asker)
-            return room
+            admission = system.loop.create_future()
+            box.wait_for_room(frame, urgent, admission, asker)
+            return admission
         if verdict is Policy.FAIL:
             box.dropped += 1
             if may_wait and asker is None:
@@ -482,12 +482,12 @@ class Cell:
         for watcher in watchers or ():
             watcher.hear(Down(self.ref, exit_.reason, exit_.error, restarting))
         if self.links is not None:
-            part(self, exit_)
+            propagate_exit(self, exit_)
 
     @property
     def kind(self) -> str:
         """The class of the actor; until it has had an instance, the name of its factory."""
-        return type(self.actor).__name__ if self.actor is not None else self._kind or self.spec.kind()
+        return type(self.actor).__name__ if self.actor is not None else self._last_kind or self.spec.kind()
 
     def statistics(self) -> Statistics:
         return Statistics(
@@ -501,5 +501,5 @@ class Cell:
         )
 
 
-async def _no_instance(message: Any) -> None:
+async def _receive_without_instance(message: Any) -> None:
     raise AssertionError("a cell without an instance handles no messages")

@@ -4,8 +4,8 @@ A frame is three consecutive MessagePack values: the *envelope* ``[type, sender]
 ``[correlation, deadline, trace]`` (nil for a plain tell) and the body. Envelopes repeat, so they are encoded once per
 type and sender, and their meaning is looked up by their bytes. ``msgpack`` encodes and decodes envelopes; ``msgspec``
 does so for calls and bodies, the latter into the receiver's definition of the type. A ``Ref`` is an extension type.
-``Ref.hand`` gives a ``Shared`` message a ``Parted`` body: it references the bytes of the last field, which many frames
-share.
+``Ref.hand`` gives a ``Shared`` message a ``SplitBody`` body: it references the bytes of the last field, which many
+frames share.
 """
 
 from __future__ import annotations
@@ -79,22 +79,22 @@ class Codec:
     """Encodes and decodes the frames of one system. ``bind`` creates a ref from a decoded path and node."""
 
     def __init__(self, bind: Callable[[str, str], Address]) -> None:
-        self._bind = bind
+        self._create_ref = bind
         self._pack = msgpack.Packer().pack
-        self.encode_raw = msgspec.msgpack.Encoder(enc_hook=_encode_hook).encode
+        self.encode_raw = msgspec.msgpack.Encoder(enc_hook=_encode_extension).encode
         self._decoders: dict[type[Message], Callable[[bytes], Any]] = {}
-        self.replies: dict[type[Message], Callable[[bytes], Any]] = {}
-        self._types: dict[type[Message], Route] = {}
+        self.reply_decoders: dict[type[Message], Callable[[bytes], Any]] = {}
+        self._routes_by_type: dict[type[Message], Route] = {}
         self.routes: Routes = {}  # All envelopes of one message type share a ``Route``.
         self.tables: dict[type, Routes] = {}
         """For each actor class, the table by which its actors decode messages."""
         self._accepted: dict[type, tuple[type, ...]] = {}
         watch_types(self)
 
-    def forget(self) -> None:
+    def clear_caches(self) -> None:
         self._decoders.clear()
-        self.replies.clear()
-        self._types.clear()
+        self.reply_decoders.clear()
+        self._routes_by_type.clear()
         for routes in (self.routes, *self.tables.values()):
             routes.clear()
 
@@ -103,23 +103,23 @@ class Codec:
         try:
             return self.encode_raw(message)
         except Exception as error:
-            raise self.unpackable(message, error) from error
+            raise self.build_unpackable_error(message, error) from error
 
-    def part(self, message: Shared) -> Parted:
+    def encode_shared(self, message: Shared) -> SplitBody:
         """Encode a ``Shared`` message without copying its last field. Raises ``Unpackable``."""
         *fields, rest = msgspec.structs.astuple(message)
-        body = Parted(self.encode_value(fields))
+        body = SplitBody(self.encode_value(fields))
         body.rest = rest
         return body
 
     def encode_value(self, value: Any) -> bytes:
-        """Encode a value that is not a message: a reply or the detail of a refusal. Raises ``Unpackable``."""
+        """Encode a value that is not a message: a reply or the detail of a ``Refused`` error. Raises ``Unpackable``."""
         try:
             return self.encode_raw(value)
         except Exception as error:
-            raise self.unpackable(value, error) from error
+            raise self.build_unpackable_error(value, error) from error
 
-    def unpackable(self, value: Any, error: Exception) -> Unpackable:
+    def build_unpackable_error(self, value: Any, error: Exception) -> Unpackable:
         for name in getattr(type(value), "__struct_fields__", ()):
             try:
                 self.encode_raw(getattr(value, name))
@@ -127,23 +127,23 @@ class Codec:
                 return Unpackable(type(value).__qualname__, name, str(cause) or type(cause).__name__)
         return Unpackable(type(value).__qualname__, "", str(error) or type(error).__name__)
 
-    def envelope(self, cls: type[Message], sender: str | None) -> bytes:
+    def encode_envelope(self, cls: type[Message], sender: str | None) -> bytes:
         """Encode the envelope of a type and its sender. Raises ``Unpackable`` if no receiver could decode the type."""
-        self._check(cls)
+        self._check_decodable(cls)
         packed: bytes = self._pack((type_name(cls), sender))
         return packed
 
-    def _check(self, cls: type[Message]) -> None:
+    def _check_decodable(self, cls: type[Message]) -> None:
         """Raise ``Unpackable`` if messages of this type, or the replies to them, could be encoded but not decoded."""
         try:
-            self.decoder(cls)
+            self.get_decoder(cls)
             if issubclass(cls, Ask):
-                self.reply_decoder(cls)
+                self.get_reply_decoder(cls)
         except Exception as error:
             cause = f"no receiver can decode it: {error}"
-            raise Unpackable(cls.__qualname__, self._faulty_field(cls), cause) from error
+            raise Unpackable(cls.__qualname__, self._find_undecodable_field(cls), cause) from error
 
-    def _faulty_field(self, cls: type[Message]) -> str:
+    def _find_undecodable_field(self, cls: type[Message]) -> str:
         """The first field whose type cannot be decoded, or "" if all can."""
         try:
             fields = msgspec.structs.fields(cls)
@@ -152,12 +152,12 @@ class Codec:
             return next((name for name, hint in hints if str(error.name) in str(hint)), "")
         for field in fields:
             try:
-                self._compile(field.type)
+                self._build_decoder(field.type)
             except Exception:
                 return field.name
         return ""
 
-    def route(self, envelope: bytes) -> Route:
+    def resolve_route(self, envelope: bytes) -> Route:
         """Decode an envelope; the result is cached if its type is known."""
         route = self.routes.get(envelope)
         if route is not None:
@@ -166,13 +166,13 @@ class Codec:
         cls = find_type(name)
         if cls is None:
             return Route(name, None, False)
-        route = self._types.get(cls)
+        route = self._routes_by_type.get(cls)
         if route is None:
             try:
-                decode = self.decoder(cls)
+                decode = self.get_decoder(cls)
             except Exception as error:  # The type cannot be decoded here; the sender may define it differently.
-                decode = _failing(error)
-            route = self._types[cls] = Route(name, decode, issubclass(cls, Ask))
+                decode = _build_failing_decoder(error)
+            route = self._routes_by_type[cls] = Route(name, decode, issubclass(cls, Ask))
         if len(self.routes) >= MAX_ENVELOPES:
             self.routes.clear()
         self.routes[envelope] = route
@@ -187,107 +187,107 @@ class Codec:
             self._accepted[receiver] = accepted
         return self.tables[receiver]
 
-    def route_in(self, routes: Routes, envelope: bytes, receiver: type) -> Route:
+    def resolve_route_for_receiver(self, routes: Routes, envelope: bytes, receiver: type) -> Route:
         """Find a route that is missing in ``routes``. Its ``decode`` raises if ``receiver`` rejects the type."""
-        route = self.route(envelope)
+        route = self.resolve_route(envelope)
         if routes is self.routes or route.decode is None:
             return route
         cls = find_type(route.type_name)
         if cls is not None and not issubclass(cls, (*self._accepted[receiver], Turn)):
-            route = Route(route.type_name, _reject, route.asks)
+            route = Route(route.type_name, _raise_not_accepted, route.asks)
         if len(routes) >= MAX_ENVELOPES:
             routes.clear()
         routes[envelope] = route
         return route
 
-    def sender(self, envelope: bytes) -> str | None:
+    def decode_sender(self, envelope: bytes) -> str | None:
         """The path of the sending actor; None if the message was sent outside of actors."""
         path: str | None = msgpack.unpackb(envelope)[1]
         return path
 
-    def decoder(self, cls: type[Message]) -> Callable[[bytes], Any]:
+    def get_decoder(self, cls: type[Message]) -> Callable[[bytes], Any]:
         decode = self._decoders.get(cls)
         if decode is None:
-            decode = _take_turn if cls is Turn else self._compile(cls)
+            decode = _raise_turn_reached if cls is Turn else self._build_decoder(cls)
             if issubclass(cls, Shared):
-                decode = _joining(cls, self._compile, decode)
+                decode = _build_shared_decoder(cls, self._build_decoder, decode)
             self._decoders[cls] = decode
         return decode
 
-    def reply_decoder(self, cls: type[Message]) -> Callable[[bytes], Any]:
-        decode = self.replies.get(cls)
+    def get_reply_decoder(self, cls: type[Message]) -> Callable[[bytes], Any]:
+        decode = self.reply_decoders.get(cls)
         if decode is None:
-            decode = self.replies[cls] = self._compile(reply_type(cls))
+            decode = self.reply_decoders[cls] = self._build_decoder(reply_type(cls))
         return decode
 
     def decode(self, frame: Frame) -> Any:
         """Decode the message of a frame whose type is known here."""
-        decode = self.route(frame[0]).decode
+        decode = self.resolve_route(frame[0]).decode
         assert decode is not None, "frames are decoded again only after they were decoded once"
         return decode(frame[2])
 
     def decode_value(self, body: bytes) -> Any:
-        return self._compile(Any)(body)
+        return self._build_decoder(Any)(body)
 
     def decode_as(self, type_: Any, body: bytes) -> Any:
         """Decode a value of any type that msgspec knows. Raises ``msgspec.MsgspecError``."""
-        return self._compile(type_)(body)
+        return self._build_decoder(type_)(body)
 
-    def header(self, receiver: str, frame: Frame) -> Header:
-        route = self.route(frame[0])
-        return Header(receiver, route.type_name, self.sender(frame[0]), *read_call(frame[1]))
+    def decode_header(self, receiver: str, frame: Frame) -> Header:
+        route = self.resolve_route(frame[0])
+        return Header(receiver, route.type_name, self.decode_sender(frame[0]), *read_call(frame[1]))
 
-    def _compile(self, type_: Any) -> Callable[[bytes], Any]:
-        return msgspec.msgpack.Decoder(type_, ext_hook=self._ext_hook).decode
+    def _build_decoder(self, type_: Any) -> Callable[[bytes], Any]:
+        return msgspec.msgpack.Decoder(type_, ext_hook=self._decode_extension).decode
 
-    def _ext_hook(self, code: int, data: memoryview) -> Any:
+    def _decode_extension(self, code: int, data: memoryview) -> Any:
         if code == REF:
             node, _, path = str(data, "utf-8").partition("/")
-            return self._bind(path, node)
+            return self._create_ref(path, node)
         raise ValueError(f"expected extension type {REF} (a ref), found {code}")
 
 
-def _failing(error: Exception) -> Callable[[bytes], Any]:
+def _build_failing_decoder(error: Exception) -> Callable[[bytes], Any]:
     text = f"its type cannot be decoded here: {error}"
 
-    def fail(body: bytes) -> Any:
+    def raise_type_error(body: bytes) -> Any:
         raise TypeError(text)
 
-    return fail
+    return raise_type_error
 
 
-class TurnCame(Exception):
+class TurnReached(Exception):
     """Raised by the decoder of a ``Turn`` message, so that the receive loop needs no check for that type."""
 
 
-def _take_turn(body: bytes) -> Any:
-    raise TurnCame
+def _raise_turn_reached(body: bytes) -> Any:
+    raise TurnReached
 
 
-class Unaccepted(Exception):
+class MessageNotAccepted(Exception):
     """Raised in place of decoding a message that its receiver does not accept."""
 
 
-def _reject(body: bytes) -> Any:
-    raise Unaccepted
+def _raise_not_accepted(body: bytes) -> Any:
+    raise MessageNotAccepted
 
 
-class Parted(bytes):
+class SplitBody(bytes):
     """The encoded fields of a ``Shared`` message except the last, which is referenced by ``rest``."""
 
     rest: memoryview
 
 
-def size_of(frame: Frame) -> int:
+def frame_size(frame: Frame) -> int:
     """The size of a frame in bytes, including a shared last field."""
     body = frame[2]
-    return sum(map(len, frame)) + (body.rest.nbytes if isinstance(body, Parted) else 0)
+    return sum(map(len, frame)) + (body.rest.nbytes if isinstance(body, SplitBody) else 0)
 
 
-def body_of(frame: Frame) -> bytes:
+def contiguous_body(frame: Frame) -> bytes:
     """The body of a frame as contiguous bytes, for sending to another node."""
     body = frame[2]
-    if not isinstance(body, Parted):
+    if not isinstance(body, SplitBody):
         return body
     cls = find_type(msgpack.unpackb(frame[0])[0])
     assert cls is not None, "it was made here"
@@ -295,26 +295,28 @@ def body_of(frame: Frame) -> bytes:
     return msgspec.msgpack.encode(dict(zip(names, [*msgspec.msgpack.decode(body), body.rest], strict=True)))
 
 
-def _joining(
-    cls: type[Shared], compile: Callable[[Any], Callable[[bytes], Any]], decode: Callable[[bytes], Any]
+def _build_shared_decoder(
+    cls: type[Shared], build_decoder: Callable[[Any], Callable[[bytes], Any]], decode: Callable[[bytes], Any]
 ) -> Callable[[bytes], Any]:
     """Wrap the decoder of a ``Shared`` message type so that it also accepts a body whose last field is kept apart.
 
-    Such a body is a ``Parted``. Raises ``TypeError`` if the type's last field is not a ``memoryview``.
+    Such a body is a ``SplitBody``. Raises ``TypeError`` if the type's last field is not a ``memoryview``.
     """
     fields = msgspec.structs.fields(cls)
-    last = fields[-1] if fields else None
-    if last is None or last.type is not memoryview:
-        raise TypeError(f"{type_name(cls)}: expected a memoryview as the last field, found {last and last.type}")
-    decode_head = compile(tuple[tuple(field.type for field in fields[:-1])])  # type: ignore[misc]
+    last_field = fields[-1] if fields else None
+    if last_field is None or last_field.type is not memoryview:
+        raise TypeError(
+            f"{type_name(cls)}: expected a memoryview as the last field, found {last_field and last_field.type}"
+        )
+    decode_head = build_decoder(tuple[tuple(field.type for field in fields[:-1])])  # type: ignore[misc]
 
-    def join(body: bytes) -> Any:
-        return cls(*decode_head(body), body.rest) if isinstance(body, Parted) else decode(body)
+    def decode_shared(body: bytes) -> Any:
+        return cls(*decode_head(body), body.rest) if isinstance(body, SplitBody) else decode(body)
 
-    return join
+    return decode_shared
 
 
-def _encode_hook(value: Any) -> Any:
+def _encode_extension(value: Any) -> Any:
     if isinstance(value, Address):
         return msgspec.msgpack.Ext(REF, value.address)
     raise TypeError(f"expected a type that msgspec can encode or a Ref, found {type(value).__qualname__}")

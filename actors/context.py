@@ -26,13 +26,13 @@ from actors.ref import Ref
 from actors.statistics import Statistics
 from actors.stream import CAPACITY, CREDIT, Stream
 from actors.supervision import ChildSpec, DynamicSupervisor, Keyed, Supervisor
-from actors.timer import Alarm, Silence, Timer
+from actors.timer import Alarm, IdleTimeout, Timer
 from actors.trace import Trace
 
 if TYPE_CHECKING:
     from actors.cell import Cell
     from actors.durable.saver import Saver
-    from actors.supervision import Args, ChildOptions, M, Takes, Tree
+    from actors.supervision import Args, ChildOptions, M, Receives, Tree
     from actors.system import System
 
 T = TypeVar("T")
@@ -88,16 +88,16 @@ class Context:
     def log(self) -> Any:
         """A logger bound to the actor's path and, in a handler, to its message's correlation ID and trace."""
         cell = self._cell
-        bound: dict[str, Any] = {"actor": cell.path}
+        fields: dict[str, Any] = {"actor": cell.path}
         frame = cell.frame
-        if frame is not None and frame[1] is not PLAIN and current.handling(cell):
+        if frame is not None and frame[1] is not PLAIN and current.is_in_handler(cell):
             correlation = decode_call(frame[1])[0]
             if correlation:
-                bound["correlation"] = correlation
+                fields["correlation"] = correlation
         trace = current.current_cause()
         if trace is not None:
-            bound["trace"] = trace.traceparent or trace.id
-        return Log(bound)
+            fields["trace"] = trace.traceparent or trace.id
+        return Log(fields)
 
     def statistics(self) -> Statistics:
         """The actor's current statistics, counted across its restarts."""
@@ -115,12 +115,12 @@ class Context:
     @property
     def children(self) -> tuple[Ref[Any], ...]:
         """The living children, the eldest first."""
-        keeper = self._cell.keeper
-        return tuple(cell.ref for cell in keeper.children.values()) if keeper else ()
+        restart_manager = self._cell.keeper
+        return tuple(cell.ref for cell in restart_manager.children.values()) if restart_manager else ()
 
     @overload
     async def spawn(
-        self, what: Callable[[*Args], Takes[M]], *args: *Args, **options: Unpack[ChildOptions]
+        self, what: Callable[[*Args], Receives[M]], *args: *Args, **options: Unpack[ChildOptions]
     ) -> Ref[M]: ...
     @overload
     async def spawn(self, what: Keyed[M] | Tree, **options: Unpack[ChildOptions]) -> Ref[M]: ...
@@ -128,7 +128,7 @@ class Context:
     async def spawn(self, what: ChildSpec[M], *, name: str | None = None) -> Ref[M]: ...
     @overload
     async def spawn(
-        self, what: Callable[..., Takes[M]] | str, *args: Any, node: str | None, **options: Unpack[ChildOptions]
+        self, what: Callable[..., Receives[M]] | str, *args: Any, node: str | None, **options: Unpack[ChildOptions]
     ) -> Ref[M]: ...
     async def spawn(  # type: ignore[misc]
         self,
@@ -146,7 +146,7 @@ class Context:
     def later(
         self, reply: Coroutine[Any, Any, Any] | asyncio.Future[Any], name: str = "reply", *, while_asked: bool = False
     ) -> Later:
-        """``return self.context.later(...)``: reply later; meanwhile the actor handles its next messages.
+        """Reply later, as in ``return self.context.later(...)``; meanwhile the actor handles its next messages.
 
         ``reply`` is a coroutine, which runs as an owned task, or a future that other code completes; the end of the
         instance cancels either. An exception other than ``Refused`` is logged and reaches the asker as
@@ -155,12 +155,12 @@ class Context:
         return Later(reply, name, None, while_asked)
 
     def while_asked(self) -> AbstractAsyncContextManager[None]:
-        """``async with self.context.while_asked():`` cancels its block when the asker stops waiting.
+        """Cancel a block when the asker stops waiting: ``async with self.context.while_asked():``.
 
         The block then raises ``Refused("abandoned")``, so that the actor continues. In the handler of a tell, the block
         is never cancelled.
         """
-        self._frame("abandon")
+        self._require_current_frame("abandon")
         block = Abandonable()
         block.abandoned = when_asker_left(self._cell, block.abandon)()
         return block
@@ -262,16 +262,17 @@ class Context:
         return await self._system.blocking(function, *args)
 
     def forward(self, to: Ref[Any]) -> Any:
-        """``return self.context.forward(to)``: pass the current message on unchanged; ``to`` replies to the asker.
+        """Pass the current message on unchanged, as in ``return self.context.forward(to)``; ``to`` replies to the
+        asker.
 
-        It keeps its priority. If the mailbox of ``to`` makes a tell wait for room, this actor waits before it handles
-        its next message. A message that is not taken becomes a dead letter.
+        The message keeps its priority. If the mailbox of ``to`` makes a tell wait for room, this actor waits before it
+        handles its next message. A message that is not taken becomes a dead letter.
         """
-        frame = self._frame("forward")
-        taken = to.deliver(frame, isinstance(frame, UrgentFrame))
+        frame = self._require_current_frame("forward")
+        accepted = to.deliver(frame, isinstance(frame, UrgentFrame))
         if frame[1] != PLAIN:
             self._system.forwarded(frame, self._cell, to)
-        return ELSEWHERE if taken is True or taken is False else Later(taken, "forward", to)
+        return ELSEWHERE if accepted is True or accepted is False else Later(accepted, "forward", to)
 
     def pipe_to(self, coroutine: Coroutine[Any, Any, Tell], to: Ref[Any], name: str = "pipe") -> None:
         """Run ``coroutine`` as an owned task and send the message that it returns to ``to``.
@@ -279,18 +280,18 @@ class Context:
         If the mailbox of ``to`` is full and its policy is ``fail``, the message is dropped and logged.
         """
 
-        async def pipe() -> None:
+        async def await_and_send() -> None:
             message = await coroutine
             try:
                 await to.tell(message)
             except MailboxFull as full:
                 self.log.warning("a piped message was not taken", reason=str(full))
 
-        start_background(self._cell, pipe(), name, sends=True)
+        start_background(self._cell, await_and_send(), name, sends=True)
 
     def stash(self) -> Any:
-        """``return self.context.stash()``: set the current message aside until ``unstash``. Raises ``StashFull``."""
-        cell, frame = self._cell, self._frame("stash")
+        """Set the current message aside until ``unstash``: ``return self.context.stash()``. Raises ``StashFull``."""
+        cell, frame = self._cell, self._require_current_frame("stash")
         if cell.stash is None:
             cell.stash = deque()
         if len(cell.stash) >= STASH_CAPACITY:
@@ -298,10 +299,10 @@ class Context:
         cell.stash.append(frame)
         return ELSEWHERE
 
-    def _frame(self, purpose: str) -> Frame:
+    def _require_current_frame(self, purpose: str) -> Frame:
         """The frame of the message being handled. Raises ``RuntimeError`` outside of a handler."""
         cell = self._cell
-        if cell.frame is None or not current.handling(cell):
+        if cell.frame is None or not current.is_in_handler(cell):
             raise RuntimeError(f"expected to be in the handler of a message: there is nothing to {purpose}")
         return cell.frame
 
@@ -314,7 +315,7 @@ class Context:
         cell = self._cell
         if cell.silence is not None:
             cell.silence.cancel()
-        cell.silence = None if seconds is None else Silence(cell, seconds)
+        cell.silence = None if seconds is None else IdleTimeout(cell, seconds)
 
     def become(self, receive: Callable[[Any], Awaitable[Any]]) -> None:
         """Replace the message handler by ``receive`` until the instance ends or calls ``become`` again."""
@@ -322,7 +323,7 @@ class Context:
         if saver is None:
             self._cell.receive = receive
         else:
-            saver.handle_with(receive)
+            saver.set_handler(receive)
         self._cell.routes = self._system.codec.routes
 
     async def commit(self) -> None:
@@ -331,11 +332,11 @@ class Context:
         The fields are saved automatically before the reply to an ask is sent. Call this before other effects, such as
         messages to other actors.
         """
-        await self._durable().commit()
+        await self._require_saver().commit()
 
     def record(self, event: Any) -> None:
         """Call the actor's ``apply(event)``, and store the event instead of all ``Durable`` fields."""
-        self._durable().record(event)
+        self._require_saver().record(event)
 
     def progress(self, value: Any) -> None:
         """In a worker of ``Jobs``: report how far the current job is, as a number, a text or another value."""
@@ -344,10 +345,10 @@ class Context:
 
     def erase(self) -> None:
         """Delete the actor's stored state, and end it normally after the current handler."""
-        self._durable().erase()
+        self._require_saver().erase()
         self.stop()
 
-    def _durable(self) -> Saver:
+    def _require_saver(self) -> Saver:
         if not hasattr(self, "_saver"):
             raise RuntimeError(f"expected {self.path} to have Durable fields")
         return self._saver

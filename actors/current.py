@@ -17,7 +17,7 @@ cause: ContextVar[Trace | None] = ContextVar("actors.current.cause", default=Non
 """The trace in owned tasks and outside of actors. Handlers share worker tasks, so their trace is in the cell."""
 
 
-def handling(cell: Cell) -> bool:
+def is_in_handler(cell: Cell) -> bool:
     """Whether the calling task is the one that runs the message handler of ``cell``."""
     return cell.worker is not None and cell.worker is asyncio.current_task(cell.system.loop)
 
@@ -26,14 +26,14 @@ def current_cause() -> Trace | None:
     trace = cause.get()
     if trace is None:
         cell = actor.get()
-        if cell is not None and cell.trace is not None and handling(cell):
+        if cell is not None and cell.trace is not None and is_in_handler(cell):
             return cell.trace
     return trace
 
 
 def set_cause(trace: Trace | None) -> None:
     cell = actor.get()
-    if cell is not None and handling(cell):
+    if cell is not None and is_in_handler(cell):
         cell.trace = trace
     else:
         cause.set(trace)

@@ -7,9 +7,9 @@ from collections.abc import Callable
 
 import msgspec
 
-from actors.asks import DOWN, FULL, Asks
+from actors.asks import DOWN, FULL, PendingAsks
 from actors.clock import Clock
-from actors.codec import Codec, Frame, Header, size_of
+from actors.codec import Codec, Frame, Header, frame_size
 from actors.exit import MISSING, SYSTEM_STOPS
 from actors.log import log
 
@@ -36,7 +36,7 @@ class DeadLetters:
     ``capacity_of`` returns the capacity of the mailbox at a path, for the ``MailboxFull`` that the asker gets.
     """
 
-    def __init__(self, codec: Codec, asks: Asks, clock: Clock, capacity_of: Callable[[str], int]) -> None:
+    def __init__(self, codec: Codec, asks: PendingAsks, clock: Clock, capacity_of: Callable[[str], int]) -> None:
         self._codec = codec
         self._asks = asks
         self._clock = clock
@@ -56,16 +56,16 @@ class DeadLetters:
     def publish(self, path: str, frame: Frame, reason: str) -> None:
         """Report a frame that did not reach ``path``, and answer its asker, if any."""
         self.counts[reason] += 1
-        header = self._codec.header(path, frame)
-        letter = DeadLetter(header, reason, size_of(frame))
+        header = self._codec.decode_header(path, frame)
+        letter = DeadLetter(header, reason, frame_size(frame))
         if self.logging:
-            self._report(letter)
+            self._log_dead_letter(letter)
         for function in list(self._subscribers):
             function(letter)
         if header.correlation and reason != "late":
-            self._answer(header, reason)
+            self._fail_pending_ask(header, reason)
 
-    def _answer(self, header: Header, reason: str) -> None:
+    def _fail_pending_ask(self, header: Header, reason: str) -> None:
         receiver = header.receiver
         if reason in ("dropped", "full"):
             body = self._codec.encode_value((receiver, self._capacity_of(receiver)))
@@ -75,7 +75,7 @@ class DeadLetters:
             body = self._codec.encode_value((receiver, MISSING, text, False))
             self._asks.answer(header.correlation, DOWN, body)
 
-    def _report(self, letter: DeadLetter) -> None:
+    def _log_dead_letter(self, letter: DeadLetter) -> None:
         now = self._clock.monotonic()
         if now >= self._window_ends:
             if self._logged > LOG_BURST:

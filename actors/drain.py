@@ -18,31 +18,37 @@ if TYPE_CHECKING:
 POLL_SECONDS = 0.01
 
 
-async def drain(top: Cell, seconds: float, goes_on: Callable[[], bool] = lambda: False) -> bool:
-    """Wait at most ``seconds`` until ``top`` and the actors below it have no work, and ``goes_on`` returns False.
+async def drain(root: Cell, seconds: float, has_other_work: Callable[[], bool] = lambda: False) -> bool:
+    """Wait at most ``seconds`` until ``root`` and the actors below it have no work, and ``has_other_work`` returns
+    False.
 
     Returns False on timeout. Actors on other nodes cannot all be checked at the same instant: they count as finished
     when they had no work in two successive rounds, and have handled nothing in between.
     """
-    clock = top.system.clock
+    clock = root.system.clock
     deadline = clock.monotonic() + seconds
-    busy: Cell | None = None
-    before: list[int | None] = []
+    busy_cell: Cell | None = None
+    previous_counts: list[int | None] = []
     await asyncio.sleep(0)  # Lets messages that other threads have sent reach their mailboxes.
     while True:
-        if busy is None or not has_work(busy):
-            busy = next(filter(has_work, family(top)), None)
-        if busy is None and not goes_on():
-            counts = await _handled_elsewhere(top, max(POLL_SECONDS, deadline - clock.monotonic()))
+        if busy_cell is None or not has_work(busy_cell):
+            busy_cell = next(filter(has_work, walk_subtree(root)), None)
+        if busy_cell is None and not has_other_work():
+            counts = await _count_handled_remotely(root, max(POLL_SECONDS, deadline - clock.monotonic()))
             if not counts:
                 return True
-            if counts == before and None not in counts and handled_if_idle(top) is not None and not goes_on():
+            if (
+                counts == previous_counts
+                and None not in counts
+                and count_handled_if_idle(root) is not None
+                and not has_other_work()
+            ):
                 return True
-            before = counts
-        left = deadline - clock.monotonic()
-        if left <= 0:
+            previous_counts = counts
+        remaining = deadline - clock.monotonic()
+        if remaining <= 0:
             return False
-        await clock.sleep(max(0.001, min(POLL_SECONDS, left)))
+        await clock.sleep(max(0.001, min(POLL_SECONDS, remaining)))
 
 
 def has_work(cell: Cell) -> bool:
@@ -61,29 +67,29 @@ def has_work(cell: Cell) -> bool:
     return bool(cell.signals or (cell.tasks and any(cell.tasks.values())) or actor._has_work())
 
 
-def handled_if_idle(top: Cell) -> int | None:
-    """The number of messages that ``top`` and the actors below it have handled; None if one of them has work."""
-    cells = list(family(top))
+def count_handled_if_idle(root: Cell) -> int | None:
+    """The number of messages that ``root`` and the actors below it have handled; None if one of them has work."""
+    cells = list(walk_subtree(root))
     return None if any(map(has_work, cells)) else sum(cell.handled for cell in cells)
 
 
-def family(top: Cell) -> Iterator[Cell]:
-    """``top`` and all actors below it, parents first."""
-    yield top
-    if top.keeper is not None:
-        for cell in top.keeper.children.values():
-            yield from family(cell)
+def walk_subtree(root: Cell) -> Iterator[Cell]:
+    """Yield ``root`` and all actors below it, parents first."""
+    yield root
+    if root.keeper is not None:
+        for cell in root.keeper.children.values():
+            yield from walk_subtree(cell)
 
 
-async def _handled_elsewhere(top: Cell, seconds: float) -> list[int | None]:
-    """For each actor that was spawned on another node, ask that node for the actor's ``handled_if_idle``."""
-    questions = [getattr(cell.actor, "_handled_there", None) for cell in family(top)]
-    answers = [_answer(question(seconds)) for question in questions if question is not None]
-    return await asyncio.gather(*answers) if answers else []
+async def _count_handled_remotely(root: Cell, seconds: float) -> list[int | None]:
+    """For each actor that was spawned on another node, ask that node for the actor's ``count_handled_if_idle``."""
+    queries = [getattr(cell.actor, "_handled_there", None) for cell in walk_subtree(root)]
+    replies = [_await_remote_count(query(seconds)) for query in queries if query is not None]
+    return await asyncio.gather(*replies) if replies else []
 
 
-async def _answer(question: Awaitable[int | None]) -> int | None:
+async def _await_remote_count(query: Awaitable[int | None]) -> int | None:
     try:
-        return await question
+        return await query
     except ActorError:  # If the node is lost, the local proxies of its actors end and are not asked again.
         return None

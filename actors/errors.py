@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 UNHANDLED = "unhandled"
-"""The code of a refusal, and the reason of a dead letter, if the receiver has no case for the message."""
+"""The code of a ``Refused`` error, and the reason of a dead letter, if the receiver has no case for the message."""
 
 
 class ActorError(Exception):
@@ -74,8 +74,8 @@ class Unpackable(ActorError, TypeError):
         self.cause = cause
 
     def __str__(self) -> str:
-        where = f"{self.message}.{self.field}" if self.field else self.message
-        return f"{where} cannot be packed: {self.cause}"
+        location = f"{self.message}.{self.field}" if self.field else self.message
+        return f"{location} cannot be packed: {self.cause}"
 
 
 class StartFailed(ActorError):

@@ -30,12 +30,12 @@ MAX_ERROR_CHARACTERS = 2000
 """An exception's description is truncated to this length, because it is sent to watchers, askers and other nodes."""
 
 
-def describe(error: BaseException) -> str:
+def describe_error(error: BaseException) -> str:
     """The class and the text of an exception."""
     try:
         text = str(error)
-    except Exception as another:
-        text = f"its text cannot be made: {type(another).__name__}"
+    except Exception as format_error:
+        text = f"its text cannot be made: {type(format_error).__name__}"
     return f"{type(error).__name__}: {text}"[:MAX_ERROR_CHARACTERS]
 
 

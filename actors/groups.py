@@ -32,8 +32,8 @@ class Groups:
     def __init__(self, system: Runtime) -> None:
         self._system = system
         self._members: dict[str, dict[Ref[Any], None]] = {}  # by group, in the order of joining
-        self._of: dict[Ref[Any], dict[str, None]] = {}  # the groups of each instance
-        self._monitors: dict[str, dict[Ref[Any], _Monitor]] = {}
+        self._groups_by_member: dict[Ref[Any], dict[str, None]] = {}  # the groups of each instance
+        self._monitors: dict[str, dict[Ref[Any], _GroupMonitor]] = {}
 
     def join(self, group: str, ref: Ref[Any]) -> None:
         """Add the instance at ``ref`` to ``group``. Raises ``Down`` if no instance is running.
@@ -49,21 +49,21 @@ class Groups:
         if ref in members:
             return
         members[ref] = None
-        self._of.setdefault(ref, {})[group] = None
+        self._groups_by_member.setdefault(ref, {})[group] = None
         for monitor in self._monitors.get(group, {}).values():
-            monitor.joined(ref)
+            monitor.record_join(ref)
         ref.watch(self)
         if ref not in members:
             raise Down(ref, MISSING, "it was gone at once")
 
     def leave(self, group: str, ref: Ref[Any]) -> None:
         """End a membership; no effect for a non-member."""
-        groups = self._of.get(ref, {})
+        groups = self._groups_by_member.get(ref, {})
         if group in groups:
             del groups[group]
             if not groups:
-                del self._of[ref]
-            self._remove(group, ref)
+                del self._groups_by_member[ref]
+            self._remove_member(group, ref)
 
     def members(self, group: str) -> tuple[Ref[Any], ...]:
         """The current members, in the order of joining."""
@@ -75,11 +75,11 @@ class Groups:
 
     def of(self, ref: Ref[Any]) -> tuple[str, ...]:
         """The groups of one instance, in the order in which it joined them."""
-        return tuple(self._of.get(ref, ()))
+        return tuple(self._groups_by_member.get(ref, ()))
 
     def monitor(self, group: str, cell: Cell) -> tuple[Ref[Any], ...]:
         """Signal later changes to ``cell`` until its instance ends. Returns the current members."""
-        self._monitors.setdefault(group, {})[cell.ref] = _Monitor(group, cell)
+        self._monitors.setdefault(group, {})[cell.ref] = _GroupMonitor(group, cell)
         cell.watch(self)
         return self.members(group)
 
@@ -94,8 +94,8 @@ class Groups:
 
     def forget(self, ref: Ref[Any]) -> None:
         """Remove an instance that has ended, or is being stopped, from all groups."""
-        for group in self._of.pop(ref, ()):
-            self._remove(group, ref)
+        for group in self._groups_by_member.pop(ref, ()):
+            self._remove_member(group, ref)
 
     def hear(self, down: Down) -> None:
         """Remove the memberships and monitors of an instance that has ended."""
@@ -104,16 +104,16 @@ class Groups:
         for group in [group for group, monitors in self._monitors.items() if ref in monitors]:
             self.demonitor(group, ref)
 
-    def _remove(self, group: str, ref: Ref[Any]) -> None:
+    def _remove_member(self, group: str, ref: Ref[Any]) -> None:
         members = self._members[group]
         del members[ref]
         if not members:
             del self._members[group]
         for monitor in self._monitors.get(group, {}).values():
-            monitor.left(ref)
+            monitor.record_leave(ref)
 
 
-class _Monitor:
+class _GroupMonitor:
     """The net change of one group that one monitor has not received yet."""
 
     __slots__ = ("_cell", "_group", "_joined", "_left", "_signalled", "closed")
@@ -126,31 +126,31 @@ class _Monitor:
         self._signalled = False
         self.closed = False
 
-    def joined(self, ref: Ref[Any]) -> None:
+    def record_join(self, ref: Ref[Any]) -> None:
         self._joined[ref] = None
-        self._signal()
+        self._schedule_notification()
 
-    def left(self, ref: Ref[Any]) -> None:
+    def record_leave(self, ref: Ref[Any]) -> None:
         if ref in self._joined:
             del self._joined[ref]  # The member joined and left since the monitor's last signal.
         else:
             self._left[ref] = None
-            self._signal()
+            self._schedule_notification()
 
-    def _signal(self) -> None:
+    def _schedule_notification(self) -> None:
         if not self._signalled:
             self._signalled = True
-            self._cell.signal(self._tell)
+            self._cell.signal(self._deliver_changes)
 
-    def _tell(self, cell: Cell) -> Any:
+    def _deliver_changes(self, cell: Cell) -> Any:
         self._signalled = False
-        left, joined = _taken(self._left), _taken(self._joined)
+        left, joined = _pop_all(self._left), _pop_all(self._joined)
         if self.closed or not (left or joined):
             return None
         return cell.receive(GroupChanged(self._group, left, joined))
 
 
-def _taken(refs: dict[Ref[Any], None]) -> tuple[Ref[Any], ...]:
-    taken = tuple(refs)
+def _pop_all(refs: dict[Ref[Any], None]) -> tuple[Ref[Any], ...]:
+    popped = tuple(refs)
     refs.clear()
-    return taken
+    return popped

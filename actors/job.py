@@ -68,7 +68,7 @@ class JobStatus(msgspec.Struct, frozen=True):
     """Why the last attempt failed."""
 
 
-class Record(msgspec.Struct):
+class JobRecord(msgspec.Struct):
     """One job, as it is stored. Fields may be added, with defaults."""
 
     id: str
@@ -141,7 +141,7 @@ class Job(Generic[R]):
         ``AskTimeout`` if it has not ended in time, and ``Down``; neither affects the job.
         """
         body = await self.ref.ask(Result(self.id), timeout)
-        result: R = self.ref._system.codec.reply_decoder(self.kind)(body)
+        result: R = self.ref._system.codec.get_reply_decoder(self.kind)(body)
         return result
 
     async def status(self) -> JobStatus:
@@ -165,7 +165,7 @@ async def submit(
     a submission whose answer was lost can be repeated. Raises ``Refused("full")``.
     """
     system = ref._system
-    system.codec.envelope(type(message), None)  # Raises ``Unpackable`` if workers could not decode the message.
+    system.codec.encode_envelope(type(message), None)  # Raises ``Unpackable`` if workers could not decode the message.
     if id is None:
         id = f"{system.random.getrandbits(64):016x}{int(system.clock.time() * 1e6):x}"
     await ref.ask(Submit(id, type_name(type(message)), system.codec.encode(message), priority, delay_seconds))

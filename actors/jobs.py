@@ -15,12 +15,12 @@ from actors.abandon import Abandonable
 from actors.asks import OK
 from actors.call import read_call
 from actors.cell import State
-from actors.durable.journal import Entry, committed
+from actors.durable.journal import JournalEntry, wait_for_commit
 from actors.durable.key import state_key
 from actors.durable.store import Change
 from actors.errors import ActorError, Refused, StoreFailed
-from actors.exit import CRASHED, SHUTDOWN, Exit, describe
-from actors.job import Cancel, Inspect, JobRules, JobState, Record, Result, Submit
+from actors.exit import CRASHED, SHUTDOWN, Exit, describe_error
+from actors.job import Cancel, Inspect, JobRecord, JobRules, JobState, Result, Submit
 from actors.message import Progress, Tell, find_type
 from actors.owned import ELSEWHERE, when_asker_left
 from actors.pool import MIN_SECONDS, Pool, PoolSize, PoolStatistics, PoolStatus, Shrink
@@ -28,7 +28,7 @@ from actors.ref import Down, Ref
 from actors.supervision import ChildSpec
 
 CRASH = "crashed"
-"""The refusal code used when all attempts of a job have failed, or when a worker's ``later`` reply has crashed."""
+"""The ``Refused`` code used when all attempts of a job have failed, or when a worker's ``later`` reply has crashed."""
 AGAIN = "again"
 """The code with which a worker refuses a job that is to be repeated."""
 
@@ -49,19 +49,19 @@ class Forget(Tell, wire_name="actors.jobs.Forget"):
     """Sent by the actor to itself when the oldest result has been kept for long enough."""
 
 
-class Work:
+class ActiveJob:
     """The in-memory state of one job: its record, its worker and the asks that wait for its result."""
 
-    __slots__ = ("answers", "message", "progress", "record", "trace", "waiting", "worker")
+    __slots__ = ("message", "progress", "record", "reply_wait", "trace", "waiting_asks", "worker")
 
-    def __init__(self, record: Record, message: Any = None) -> None:
+    def __init__(self, record: JobRecord, message: Any = None) -> None:
         self.record = record
         self.message = message  # None for a submitted job, whose message is decoded for each attempt
         self.trace = current.current_cause()
         self.worker: Ref[Any] | None = None
-        self.waiting: Abandonable | None = None  # the ``async with`` block that waits for the worker's reply
+        self.reply_wait: Abandonable | None = None  # the ``async with`` block that waits for the worker's reply
         self.progress: Any = None
-        self.answers: dict[int, None] = {}  # the correlation IDs of the asks that wait for the result
+        self.waiting_asks: dict[int, None] = {}  # the correlation IDs of the asks that wait for the result
 
 
 class Jobs(Pool):
@@ -76,14 +76,14 @@ class Jobs(Pool):
     ) -> None:
         super().__init__(worker, size)
         self._rules = rules or JobRules()
-        self._jobs: dict[str, Work] = {}
+        self._jobs: dict[str, ActiveJob] = {}
         self._ready: list[tuple[int, int, str]] = []  # a heap of (negative priority, sequence number, job ID)
         self._ended: list[tuple[float, str]] = []  # a heap of (time, job ID) of submitted jobs that have ended
-        self._working: dict[str, Work] = {}  # the running jobs, by the path of their worker
+        self._jobs_by_worker: dict[str, ActiveJob] = {}  # the running jobs, by the path of their worker
         self._attempts: set[asyncio.Task[None]] = set()
-        self._last = 0
-        self._next_begin = 0.0
-        self._waits = self._forgets = False  # whether a ``Begin`` and a ``Forget`` are scheduled
+        self._last_number = 0
+        self._next_start_time = 0.0
+        self._begin_scheduled = self._forget_scheduled = False  # whether a ``Begin`` and a ``Forget`` are scheduled
 
     async def start(self) -> None:
         await super().start()
@@ -91,48 +91,48 @@ class Jobs(Pool):
         if journal is not None:
             self._prefix = f"{state_key(self.context._cell)}//"
             decode = self.context.system.codec.decode_as
-            records = [decode(Record, state) for _, state in await journal.scan(self._prefix)]
+            records = [decode(JobRecord, state) for _, state in await journal.scan(self._prefix)]
             for record in sorted(records, key=lambda record: record.number):
-                self._resume(record)
-        self._begin_ready()
+                self._restore_job(record)
+        self._start_ready_jobs()
 
     async def stop(self, exit: Exit) -> None:
-        while self._queue:  # Fail the attempts that still wait for a worker.
-            claim = self._queue.popleft()
+        while self._pending_claims:  # Fail the attempts that still wait for a worker.
+            claim = self._pending_claims.popleft()
             if not claim.done():
                 claim.set_exception(Down(self.context.ref, SHUTDOWN))
         if self._attempts:  # The workers have already ended, so these attempts end too.
             await asyncio.wait(self._attempts)
         cell = self.context._cell
         for job in self._jobs.values():
-            for correlation in job.answers:
+            for correlation in job.waiting_asks:
                 cell.system.answer_down(correlation, cell, exit)
 
     async def receive(self, message: Any) -> Any:
         match message:
             case Submit():
-                return self._submit(message)
+                return self._handle_submit(message)
             case Result(id):
-                self._await_result(self._find(id))
+                self._reply_when_finished(self._require_job(id))
                 return ELSEWHERE
             case Inspect(id):
-                return self._find(id).record.status(self._jobs[id].progress)
+                return self._require_job(id).record.status(self._jobs[id].progress)
             case Cancel(id):
-                return self._cancel(self._find(id))
+                return self._cancel_job(self._require_job(id))
             case Progress(worker, value):
-                if worker in self._working:
-                    self._working[worker].progress = value
+                if worker in self._jobs_by_worker:
+                    self._jobs_by_worker[worker].progress = value
             case Begin():
-                self._waits = False
-                self._begin_ready()
+                self._begin_scheduled = False
+                self._start_ready_jobs()
             case Due(id, number, attempts):
-                job = self._waiting(id, number)
+                job = self._find_waiting_job(id, number)
                 if job is not None and job.record.attempts == attempts:
                     self._make_ready(job.record)
-                    self._begin_ready()
+                    self._start_ready_jobs()
             case Forget():
-                self._forgets = False
-                self._forget()
+                self._forget_scheduled = False
+                self._delete_expired_jobs()
             case PoolStatus():
                 status: PoolStatistics = await super().receive(message)
                 waiting = sum(job.record.state is JobState.WAITING for job in self._jobs.values())
@@ -140,249 +140,251 @@ class Jobs(Pool):
             case Shrink():
                 await super().receive(message)
             case _:
-                self._take(message)
+                self._accept_direct_job(message)
                 return ELSEWHERE
         return None
 
     def _has_work(self) -> bool:
         """Whether an attempt is running, or a stop would lose an unfinished job that is not stored."""
-        stored = self.context.system.journal is not None
-        lost = (job for job in self._jobs.values() if not stored or job.message is not None)
-        return bool(self._attempts) or any(not job.record.state.ended for job in lost)
+        has_store = self.context.system.journal is not None
+        unstored_jobs = (job for job in self._jobs.values() if not has_store or job.message is not None)
+        return bool(self._attempts) or any(not job.record.state.ended for job in unstored_jobs)
 
-    # Jobs come
+    # Accepting jobs
 
-    def _submit(self, message: Submit) -> Any:
+    def _handle_submit(self, message: Submit) -> Any:
         job = self._jobs.get(message.id)
         if job is None:
             if find_type(message.type) is None:
                 raise Refused("unknown type", f"{self.context.path} does not know the type {message.type}")
             due = self.context.clock.time() + message.delay_seconds if message.delay_seconds > 0 else 0.0
-            job = self._keep(Record(message.id, 0, message.type, message.body, message.priority, due=due))
-            self._save(job)
-            self._queue_up(job.record)
-            self._begin_ready()
-        return self._when_stored(job, None)
+            job = self._register_job(JobRecord(message.id, 0, message.type, message.body, message.priority, due=due))
+            self._store_job(job)
+            self._schedule_job(job.record)
+            self._start_ready_jobs()
+        return self._reply_when_stored(job, None)
 
-    def _take(self, message: Any) -> None:
+    def _accept_direct_job(self, message: Any) -> None:
         """Accept a message whose asker waits. It is not stored, as nobody would get its result after a restart."""
-        job = self._keep(Record(f"\0{self._last + 1}", 0, "", b""), message)
-        self._await_result(job)
+        job = self._register_job(JobRecord(f"\0{self._last_number + 1}", 0, "", b""), message)
+        self._reply_when_finished(job)
         self._make_ready(job.record)
-        self._begin_ready()
+        self._start_ready_jobs()
 
-    def _keep(self, record: Record, message: Any = None) -> Work:
+    def _register_job(self, record: JobRecord, message: Any = None) -> ActiveJob:
         if len(self._jobs) >= self._rules.capacity:
             raise Refused("full", f"{self.context.path} has {len(self._jobs)} jobs")
-        self._last += 1
-        record.number = self._last
-        job = self._jobs[record.id] = Work(record, message)
+        self._last_number += 1
+        record.number = self._last_number
+        job = self._jobs[record.id] = ActiveJob(record, message)
         return job
 
-    def _resume(self, record: Record) -> None:
+    def _restore_job(self, record: JobRecord) -> None:
         """Restore a job from its stored record, and queue it again if it is unfinished and has attempts left."""
-        job = self._jobs[record.id] = Work(record)
-        self._last = record.number
+        job = self._jobs[record.id] = ActiveJob(record)
+        self._last_number = record.number
         if record.state.ended:
-            self._forget_later(record)
+            self._schedule_expiry(record)
         elif record.attempts >= self._rules.attempts:
-            self._end(job, JobState.FAILED, refusal=(CRASH, "the process ended during the last attempt", None))
+            self._finish_job(job, JobState.FAILED, error=(CRASH, "the process ended during the last attempt", None))
         else:
             record.state = JobState.WAITING
-            self._queue_up(record)
+            self._schedule_job(record)
 
-    def _find(self, id: str) -> Work:
+    def _require_job(self, id: str) -> ActiveJob:
         job = self._jobs.get(id)
         if job is None:
             raise Refused("unknown job", f"{self.context.path} has no job {id!r}")
         return job
 
-    # Jobs begin
+    # Starting jobs
 
-    def _queue_up(self, record: Record) -> None:
+    def _schedule_job(self, record: JobRecord) -> None:
         seconds = record.due - self.context.clock.time()
         if seconds > 0:
             self.context.signal_after(max(MIN_SECONDS, seconds), Due(record.id, record.number, record.attempts))
         else:
             self._make_ready(record)
 
-    def _make_ready(self, record: Record) -> None:
+    def _make_ready(self, record: JobRecord) -> None:
         heapq.heappush(self._ready, (-record.priority, record.number, record.id))
 
-    def _waiting(self, id: str, number: int) -> Work | None:
+    def _find_waiting_job(self, id: str, number: int) -> ActiveJob | None:
         """The job if it still waits, otherwise None. ``number`` distinguishes it from a later job with the same ID."""
         job = self._jobs.get(id)
         return job if job and job.record.number == number and job.record.state is JobState.WAITING else None
 
-    def _begin_ready(self) -> None:
+    def _start_ready_jobs(self) -> None:
         """Begin as many jobs as workers and rate allow."""
         if self.context._cell.state not in (State.RUNNING, State.STARTING):
             return
-        while self._ready and len(self._attempts) < self._size.maximum and not self._waits:
+        while self._ready and len(self._attempts) < self._size.maximum and not self._begin_scheduled:
             _, number, id = self._ready[0]
-            job = self._waiting(id, number)
+            job = self._find_waiting_job(id, number)
             if job is None:
                 heapq.heappop(self._ready)
                 continue
             if self._rules.per_second is not None:
                 now = self.context.clock.monotonic()
-                if now < self._next_begin:
-                    self._waits = True
-                    self.context.signal_after(max(MIN_SECONDS, self._next_begin - now), Begin())
+                if now < self._next_start_time:
+                    self._begin_scheduled = True
+                    self.context.signal_after(max(MIN_SECONDS, self._next_start_time - now), Begin())
                     return
-                self._next_begin = max(now, self._next_begin) + 1.0 / self._rules.per_second
+                self._next_start_time = max(now, self._next_start_time) + 1.0 / self._rules.per_second
             heapq.heappop(self._ready)
-            self._begin(job)
+            self._start_attempt(job)
 
-    def _begin(self, job: Work) -> None:
+    def _start_attempt(self, job: ActiveJob) -> None:
         job.record.state = JobState.RUNNING
         # The attempt is stored first, so that a job that kills the process is not retried for ever.
         job.record.attempts += 1
         job.progress = None
-        self._save(job)
-        task = self.context.system.create_task(self._attempt(job), f"{self.context.path}: job {job.record.number}")
+        self._store_job(job)
+        task = self.context.system.create_task(self._run_attempt(job), f"{self.context.path}: job {job.record.number}")
         self._attempts.add(task)
-        task.add_done_callback(self._attempt_ended)
+        task.add_done_callback(self._on_attempt_done)
 
-    def _attempt_ended(self, task: asyncio.Task[None]) -> None:
+    def _on_attempt_done(self, task: asyncio.Task[None]) -> None:
         self._attempts.remove(task)
-        self._begin_ready()
+        self._start_ready_jobs()
 
-    async def _attempt(self, job: Work) -> None:
+    async def _run_attempt(self, job: ActiveJob) -> None:
         record, codec = job.record, self.context.system.codec
         current.cause.set(job.trace)
         try:
-            result = codec.encode_value(await self._perform(job))
-        except Refused as refusal:
-            if refusal.code in (CRASH, AGAIN):
-                self._failed(job, refusal.message)
+            result = codec.encode_value(await self._run_on_worker(job))
+        except Refused as refused:
+            if refused.code in (CRASH, AGAIN):
+                self._retry_or_fail_job(job, refused.message)
             else:
-                self._end(job, JobState.FAILED, refusal=(refusal.code, refusal.message, refusal.detail))
+                self._finish_job(job, JobState.FAILED, error=(refused.code, refused.message, refused.detail))
         except ActorError as error:
             if isinstance(error, Down) and error.reason == SHUTDOWN:
-                self._interrupted(job)
+                self._requeue_interrupted_job(job)
             else:
-                self._failed(job, describe(error))
+                self._retry_or_fail_job(job, describe_error(error))
         else:
             if record.state is JobState.RUNNING:
-                self._end(job, JobState.DONE, result)
+                self._finish_job(job, JobState.DONE, result)
 
-    async def _perform(self, job: Work) -> Any:
-        message = self._decode(job.record) if job.message is None else job.message
-        worker = await self._claim()
+    async def _run_on_worker(self, job: ActiveJob) -> Any:
+        message = self._decode_job_message(job.record) if job.message is None else job.message
+        worker = await self._claim_worker()
         if job.record.state is not JobState.RUNNING:  # cancelled
-            self._free(worker)
+            self._release_worker(worker)
             return None
-        job.worker, job.waiting = worker, Abandonable()
-        self._working[worker.path] = job
+        job.worker, job.reply_wait = worker, Abandonable()
+        self._jobs_by_worker[worker.path] = job
         try:
-            return await self._run(worker, message, job.waiting)
+            return await self._ask_worker(worker, message, job.reply_wait)
         finally:
-            job.worker = job.waiting = None
-            self._working.pop(worker.path, None)
+            job.worker = job.reply_wait = None
+            self._jobs_by_worker.pop(worker.path, None)
 
-    def _decode(self, record: Record) -> Any:
-        kind = find_type(record.type)
-        if kind is None:
+    def _decode_job_message(self, record: JobRecord) -> Any:
+        message_type = find_type(record.type)
+        if message_type is None:
             raise Refused(CRASH, f"the type {record.type} is not known: import its module")
         try:
-            return self.context.system.codec.decoder(kind)(record.body)
+            return self.context.system.codec.get_decoder(message_type)(record.body)
         except (msgspec.MsgspecError, TypeError) as error:
             raise Refused("undecodable", f"{record.type}: {error}") from error
 
-    # Jobs end
+    # Finishing jobs
 
-    def _interrupted(self, job: Work) -> None:
+    def _requeue_interrupted_job(self, job: ActiveJob) -> None:
         """Handle a job whose worker was stopped. The interrupted run does not count as an attempt."""
         if job.record.state is JobState.RUNNING:
             job.record.state = JobState.WAITING
             job.record.attempts -= 1
-            self._save(job)
+            self._store_job(job)
             self._make_ready(job.record)
 
-    def _failed(self, job: Work, error: str) -> None:
+    def _retry_or_fail_job(self, job: ActiveJob, error: str) -> None:
         """Handle a failed attempt: retry the job later, or fail it if no attempts are left."""
         record = job.record
         if record.state is not JobState.RUNNING:
             return
         record.refusal = (CRASH, error, None)
         if record.attempts >= self._rules.attempts:
-            self._end(job, JobState.FAILED, refusal=record.refusal)
+            self._finish_job(job, JobState.FAILED, error=record.refusal)
             return
         record.state = JobState.WAITING
         record.due = self.context.clock.time() + self._rules.backoff.seconds(record.attempts - 1, self.context.random)
-        self._save(job)
-        self._queue_up(record)
+        self._store_job(job)
+        self._schedule_job(record)
 
-    def _cancel(self, job: Work) -> Any:
+    def _cancel_job(self, job: ActiveJob) -> Any:
         if job.record.state.ended:
             return False
         worker = job.worker
-        self._end(job, JobState.CANCELLED, refusal=("cancelled", "", None))
+        self._finish_job(job, JobState.CANCELLED, error=("cancelled", "", None))
         if worker is not None:
             self.context.system.kill(worker.path)
-        return self._when_stored(job, True)
+        return self._reply_when_stored(job, True)
 
-    def _end(
-        self, job: Work, state: JobState, result: bytes = b"", refusal: tuple[str, str, Any] | None = None
+    def _finish_job(
+        self, job: ActiveJob, state: JobState, result: bytes = b"", error: tuple[str, str, Any] | None = None
     ) -> None:
         record = job.record
         if record.state.ended:
             return
-        record.state, record.result, record.refusal = state, result, refusal
+        record.state, record.result, record.refusal = state, result, error
         record.ended = self.context.clock.time()
-        stored = self._save(job)
-        if stored is None:
-            self._answer(job)
+        pending_write = self._store_job(job)
+        if pending_write is None:
+            self._reply_to_waiting_asks(job)
         else:
-            stored.learners.append(lambda failure: self._answer(job) if failure is None else None)
+            pending_write.callbacks.append(
+                lambda failure: self._reply_to_waiting_asks(job) if failure is None else None
+            )
         if job.message is None:
-            self._forget_later(record)
+            self._schedule_expiry(record)
         else:
             del self._jobs[record.id]
 
-    def _await_result(self, job: Work) -> None:
+    def _reply_when_finished(self, job: ActiveJob) -> None:
         """Answer the current message when the job has ended."""
         cell = self.context._cell
         assert cell.frame is not None, "a message is being handled"
         correlation = read_call(cell.frame[1])[0]
         if correlation:
-            job.answers[correlation] = None
-            when_asker_left(cell, partial(self._left, job, correlation))
-        if job.record.state.ended and self._pending(job) is None:
-            self._answer(job)
+            job.waiting_asks[correlation] = None
+            when_asker_left(cell, partial(self._on_asker_left, job, correlation))
+        if job.record.state.ended and self._find_pending_write(job) is None:
+            self._reply_to_waiting_asks(job)
 
-    def _left(self, job: Work, correlation: int) -> None:
+    def _on_asker_left(self, job: ActiveJob, correlation: int) -> None:
         """Forget an asker that no longer waits. Cancel the job if it is unfinished and did not come by ``submit``."""
-        job.answers.pop(correlation, None)
+        job.waiting_asks.pop(correlation, None)
         if job.message is not None and not job.record.state.ended:
-            self._end(job, JobState.CANCELLED)
-            if job.waiting is not None:
-                job.waiting.abandon()
+            self._finish_job(job, JobState.CANCELLED)
+            if job.reply_wait is not None:
+                job.reply_wait.abandon()
 
-    def _answer(self, job: Work) -> None:
+    def _reply_to_waiting_asks(self, job: ActiveJob) -> None:
         system, record = self.context.system, job.record
-        answers, job.answers = job.answers, {}
+        correlations, job.waiting_asks = job.waiting_asks, {}
         body = record.result if job.message is not None else system.codec.encode_value(record.result)
-        for correlation in answers:
+        for correlation in correlations:
             if record.refusal is None:
                 system.asks.answer(correlation, OK, body)
             else:
                 system.refuse(correlation, Refused(*record.refusal))
 
-    def _forget_later(self, record: Record) -> None:
+    def _schedule_expiry(self, record: JobRecord) -> None:
         heapq.heappush(self._ended, (record.ended, record.id))
-        if not self._forgets:
-            self._forget()
+        if not self._forget_scheduled:
+            self._delete_expired_jobs()
 
-    def _forget(self) -> None:
+    def _delete_expired_jobs(self) -> None:
         """Delete the jobs whose results were kept for long enough, and return when the next is due."""
         while self._ended:
-            ended, id = self._ended[0]
-            left = ended + self._rules.keep_seconds - self.context.clock.time()
-            if left > 0:
-                self._forgets = True
-                self.context.signal_after(max(MIN_SECONDS, left), Forget())
+            ended_at, id = self._ended[0]
+            remaining = ended_at + self._rules.keep_seconds - self.context.clock.time()
+            if remaining > 0:
+                self._forget_scheduled = True
+                self.context.signal_after(max(MIN_SECONDS, remaining), Forget())
                 return
             heapq.heappop(self._ended)
             del self._jobs[id]
@@ -391,36 +393,36 @@ class Jobs(Pool):
 
     # The store
 
-    def _save(self, job: Work) -> Entry | None:
+    def _store_job(self, job: ActiveJob) -> JournalEntry | None:
         """Store the record of a submitted job. Returns the change that is not stored yet, if any."""
         journal = self.context.system.journal
         if journal is None or job.message is not None:
             return None
         state = self.context.system.codec.encode_value(job.record)
         entry = journal.write(Change(self._prefix + job.record.id, state))
-        entry.learners.append(self._learn)
+        entry.callbacks.append(self._crash_on_store_failure)
         return entry
 
-    def _pending(self, job: Work) -> Entry | None:
+    def _find_pending_write(self, job: ActiveJob) -> JournalEntry | None:
         journal = self.context.system.journal
         return None if journal is None or job.message is not None else journal.pending(self._prefix + job.record.id)
 
-    def _when_stored(self, job: Work, reply: Any) -> Any:
+    def _reply_when_stored(self, job: ActiveJob, reply: Any) -> Any:
         """Reply when the changes of the job are stored."""
-        pending = self._pending(job)
+        pending = self._find_pending_write(job)
         if pending is None:
             return reply
-        stored = committed(pending)
+        stored = wait_for_commit(pending)
 
-        async def wait() -> Any:
+        async def reply_after_commit() -> Any:
             failure = await stored
             if failure is not None:
                 raise Refused("not stored", str(failure))
             return reply
 
-        return self.context.later(wait(), "store a job")
+        return self.context.later(reply_after_commit(), "store a job")
 
-    def _learn(self, failure: StoreFailed | None) -> None:
+    def _crash_on_store_failure(self, failure: StoreFailed | None) -> None:
         """Crash if a write to the store failed, so that the next instance starts from the stored jobs."""
         if failure is not None:
             self.context.end(Exit(CRASHED, f"its jobs were not stored: {failure}"))

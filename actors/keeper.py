@@ -12,23 +12,23 @@ from actors.cell import Cell, State
 from actors.errors import StartFailed
 from actors.exit import CRASHED, INTENSITY, SHUTDOWN, Exit
 from actors.log import log
-from actors.supervision import Intensity, Strategy, affected, one_for_one, restarts_after
+from actors.supervision import Intensity, Strategy, one_for_one, select_children_to_restart, should_restart_after
 
 
-class Recovery:
+class RestartState:
     """The restarts of one child. Created when its first instance ends."""
 
-    __slots__ = ("attempt", "history", "task", "wait")
+    __slots__ = ("attempt", "backoff_wait", "history", "task")
 
     def __init__(self) -> None:
         self.attempt = 0  # consecutive restarts, for the back-off
         self.history: deque[float] = deque()  # the times of the restarts within the restart limit's period
         self.task: asyncio.Task[None] | None = None  # the clean-up and restart in progress
-        self.wait: asyncio.Future[None] | None = None  # completed to end the back-off early
+        self.backoff_wait: asyncio.Future[None] | None = None  # completed to end the back-off early
 
 
-class Keeper:
-    """The children of one actor.
+class RestartManager:
+    """Holds the children of one actor and restarts them.
 
     A ``Supervisor`` has one restart limit for all its children and ends when they exceed it. For any other actor the
     limit applies to each child separately, and ``on_child_exit`` reports a child that exceeded it.
@@ -40,8 +40,8 @@ class Keeper:
         "_group_task",
         "_history",
         "_intensity",
-        "_recoveries",
-        "_shared",
+        "_restart_states",
+        "_shares_limit",
         "_strategy",
         "children",
         "numbers",
@@ -53,9 +53,9 @@ class Keeper:
         self._cell = cell
         self._strategy = strategy
         self._intensity = intensity or Intensity()
-        self._shared = shared
+        self._shares_limit = shared
         self._history: deque[float] = deque()
-        self._recoveries: dict[Cell, Recovery] = {}
+        self._restart_states: dict[Cell, RestartState] = {}
         self._failed: dict[Cell, None] = {}
         self._group_task: asyncio.Task[None] | None = None
         self.children: dict[str, Cell] = {}
@@ -65,7 +65,7 @@ class Keeper:
 
     def remove(self, cell: Cell) -> None:
         """Forget a dead child."""
-        self._recoveries.pop(cell, None)
+        self._restart_states.pop(cell, None)
         self._failed.pop(cell, None)
         if self.children.get(cell.name) is cell:
             del self.children[cell.name]
@@ -77,73 +77,75 @@ class Keeper:
 
     def ended(self, cell: Cell, exit_: Exit) -> None:
         """Handle a child's instance that ended without a stop order."""
-        again = restarts_after(cell.spec.restart, exit_) and not cell.stop_ordered
-        cell.notify_watchers(exit_, again)
-        recovery = self._recovery(cell)
-        if self._strategy is one_for_one or not again:
-            recovery.task = self._begin(self._repair_one(cell, exit_, again), cell.path)
+        should_restart = should_restart_after(cell.spec.restart, exit_) and not cell.stop_ordered
+        cell.notify_watchers(exit_, should_restart)
+        restart_state = self._get_restart_state(cell)
+        if self._strategy is one_for_one or not should_restart:
+            restart_state.task = self._start_repair_task(self._repair_child(cell, exit_, should_restart), cell.path)
             return
         self._failed[cell] = None
         if self._group_task is None:
-            self._group_task = recovery.task = self._begin(self._repair_group(), self._cell.path)
+            self._group_task = restart_state.task = self._start_repair_task(self._repair_group(), self._cell.path)
 
-    async def end_restart(self, cell: Cell) -> None:
+    async def finish_pending_restart(self, cell: Cell) -> None:
         """Skip the back-off of a restart in progress and wait for the restart. Cancel it after the deadline."""
-        recovery = self._recoveries.get(cell)
-        if recovery is None or recovery.task is None or recovery.task is asyncio.current_task():
+        restart_state = self._restart_states.get(cell)
+        if restart_state is None or restart_state.task is None or restart_state.task is asyncio.current_task():
             return
-        if recovery.wait is not None and not recovery.wait.done():
-            recovery.wait.set_result(None)
+        if restart_state.backoff_wait is not None and not restart_state.backoff_wait.done():
+            restart_state.backoff_wait.set_result(None)
         clock = cell.system.clock
-        if not await lifecycle.settled(clock, cell.spec.stop_seconds + lifecycle.CANCEL_GRACE_SECONDS, [recovery.task]):
-            recovery.task.cancel()
-            await lifecycle.settled(clock, lifecycle.CANCEL_GRACE_SECONDS, [recovery.task])
-        recovery.task = None
+        if not await lifecycle.wait_until_done(
+            clock, cell.spec.stop_seconds + lifecycle.CANCEL_GRACE_SECONDS, [restart_state.task]
+        ):
+            restart_state.task.cancel()
+            await lifecycle.wait_until_done(clock, lifecycle.CANCEL_GRACE_SECONDS, [restart_state.task])
+        restart_state.task = None
 
-    def _recovery(self, cell: Cell) -> Recovery:
-        recovery = self._recoveries.get(cell)
-        if recovery is None:
-            recovery = self._recoveries[cell] = Recovery()
-        return recovery
+    def _get_restart_state(self, cell: Cell) -> RestartState:
+        restart_state = self._restart_states.get(cell)
+        if restart_state is None:
+            restart_state = self._restart_states[cell] = RestartState()
+        return restart_state
 
-    def _end_task(self, cell: Cell) -> None:
-        if cell in self._recoveries:
-            self._recoveries[cell].task = None
+    def _clear_restart_task(self, cell: Cell) -> None:
+        if cell in self._restart_states:
+            self._restart_states[cell].task = None
 
-    def _begin(self, repair: Coroutine[Any, Any, None], path: str) -> asyncio.Task[None]:
+    def _start_repair_task(self, repair: Coroutine[Any, Any, None], path: str) -> asyncio.Task[None]:
         workers = self._cell.system.workers
         task = self._cell.system.create_task(repair, f"{path}: repair")
         workers.repair_begins()
         task.add_done_callback(lambda _: workers.repair_pauses())
         return task
 
-    async def _repair_one(self, cell: Cell, exit_: Exit, again: bool) -> None:
+    async def _repair_child(self, cell: Cell, exit_: Exit, should_restart: bool) -> None:
         """Clean up after the instance, then start the next one or end the actor for good."""
-        recovery = self._recovery(cell)
-        await lifecycle.dismantle(cell, exit_)
-        while again and not self._unwanted(cell):
-            if self._exceeds_limit(recovery):
-                exit_ = self._give_up(cell, exit_)
+        restart_state = self._get_restart_state(cell)
+        await lifecycle.tear_down_instance(cell, exit_)
+        while should_restart and not self._should_skip_restart(cell):
+            if self._exceeds_limit(restart_state):
+                exit_ = self._give_up_on_child(cell, exit_)
                 break
-            await self._back_off([cell])
-            if self._unwanted(cell):
+            await self._wait_for_backoff([cell])
+            if self._should_skip_restart(cell):
                 break
-            failure = await self._start_again(cell, exit_)
+            failure = await self._start_next_instance(cell, exit_)
             if failure is None:
-                recovery.task = None
+                restart_state.task = None
                 return
             exit_ = failure
-        recovery.task = None
-        lifecycle.finish(cell, Exit(SHUTDOWN) if cell.stop_ordered else exit_)
+        restart_state.task = None
+        lifecycle.mark_dead(cell, Exit(SHUTDOWN) if cell.stop_ordered else exit_)
 
-    def _unwanted(self, cell: Cell) -> bool:
+    def _should_skip_restart(self, cell: Cell) -> bool:
         """Whether to skip the restart because the child was ordered to stop or its parent has ended."""
         return cell.stop_ordered or self._cell.state not in (State.RUNNING, State.STARTING)
 
-    def _exceeds_limit(self, recovery: Recovery) -> bool:
+    def _exceeds_limit(self, restart_state: RestartState) -> bool:
         """Count one restart. Returns True if it exceeds the limit."""
         now = self._cell.system.clock.monotonic()
-        history = self._history if self._shared else recovery.history
+        history = self._history if self._shares_limit else restart_state.history
         while history and now - history[0] >= self._intensity.within:
             history.popleft()
         if self._intensity.exceeded(history, now):
@@ -151,44 +153,44 @@ class Keeper:
         history.append(now)
         return False
 
-    def _give_up(self, cell: Cell, exit_: Exit) -> Exit:
+    def _give_up_on_child(self, cell: Cell, exit_: Exit) -> Exit:
         intensity = self._intensity
         error = f"more than {intensity.restarts} restarts in {intensity.within:g} s, the last after: {exit_.error}"
-        given_up = Exit(INTENSITY, error)
+        final_exit = Exit(INTENSITY, error)
         log.critical("actor given up", actor=cell.path, error=error)
-        if self._shared:
-            self._cell.end(given_up)
+        if self._shares_limit:
+            self._cell.end(final_exit)
         elif self._cell.parent is None:
-            cell.system.gave_up(cell, given_up)
-        return given_up
+            cell.system.gave_up(cell, final_exit)
+        return final_exit
 
-    async def _back_off(self, cells: list[Cell]) -> None:
+    async def _wait_for_backoff(self, cells: list[Cell]) -> None:
         """Wait for the back-off of the first cell. An order to stop any of ``cells`` ends the wait early."""
         system, first = self._cell.system, cells[0]
-        backoff, recovery = first.spec.backoff, self._recovery(first)
+        backoff, restart_state = first.spec.backoff, self._get_restart_state(first)
         if system.clock.monotonic() - first.started >= backoff.reset_seconds:
-            recovery.attempt = 0
-        seconds = backoff.seconds(recovery.attempt, system.random)
-        recovery.attempt += 1
+            restart_state.attempt = 0
+        seconds = backoff.seconds(restart_state.attempt, system.random)
+        restart_state.attempt += 1
         if seconds > 0:
-            await self._rest(cells, seconds)
+            await self._sleep_unless_stopped(cells, seconds)
 
-    async def _rest(self, cells: list[Cell], seconds: float) -> None:
+    async def _sleep_unless_stopped(self, cells: list[Cell], seconds: float) -> None:
         """Wait for ``seconds``. An order to stop any of ``cells`` ends the wait early."""
         system = self._cell.system
         wait: asyncio.Future[None] = system.loop.create_future()
-        recoveries = [self._recovery(cell) for cell in cells if self.children.get(cell.name) is cell]
-        for recovery in recoveries:
-            recovery.wait = wait
+        restart_states = [self._get_restart_state(cell) for cell in cells if self.children.get(cell.name) is cell]
+        for restart_state in restart_states:
+            restart_state.backoff_wait = wait
         system.workers.repair_pauses()
         try:
-            await lifecycle.settled(system.clock, seconds, [wait])
+            await lifecycle.wait_until_done(system.clock, seconds, [wait])
         finally:
             system.workers.repair_begins()
-        for recovery in recoveries:
-            recovery.wait = None
+        for restart_state in restart_states:
+            restart_state.backoff_wait = None
 
-    async def _start_again(self, cell: Cell, exit_: Exit) -> Exit | None:
+    async def _start_next_instance(self, cell: Cell, exit_: Exit) -> Exit | None:
         """Start the next instance. Returns None, or how the start failed."""
         cell.restarts += 1
         cell.system.restarts += 1
@@ -208,31 +210,31 @@ class Keeper:
             while self._failed:
                 failed = list(self._failed)
                 self._failed.clear()
-                await self._restart_together(failed)
+                await self._restart_with_siblings(failed)
         finally:
             self._group_task = None
 
-    async def _restart_together(self, failed: list[Cell]) -> None:
-        names = affected(self._strategy, list(self.children), [cell.name for cell in failed])
+    async def _restart_with_siblings(self, failed: list[Cell]) -> None:
+        names = select_children_to_restart(self._strategy, list(self.children), [cell.name for cell in failed])
         cells = [self.children[name] for name in names]
         first = failed[0]
         cause = first.exit or Exit(CRASHED)
         for cell in reversed(cells):
-            await self._take_down(cell, cause)
-        if self._exceeds_limit(self._recovery(first)):
-            given_up = self._give_up(first, cause)
+            await self._end_instance_for_restart(cell, cause)
+        if self._exceeds_limit(self._get_restart_state(first)):
+            final_exit = self._give_up_on_child(first, cause)
             for cell in cells:
-                self._end_task(cell)
-                cell.give_up(given_up)
+                self._clear_restart_task(cell)
+                cell.give_up(final_exit)
             return
-        await self._back_off([first, *(cell for cell in cells if cell is not first)])
+        await self._wait_for_backoff([first, *(cell for cell in cells if cell is not first)])
         for cell in cells:
-            if not self._unwanted(cell) and await self._start_again(cell, cause) is not None:
+            if not self._should_skip_restart(cell) and await self._start_next_instance(cell, cause) is not None:
                 self._failed[cell] = None
                 return
-            self._end_task(cell)
+            self._clear_restart_task(cell)
 
-    async def _take_down(self, cell: Cell, cause: Exit) -> None:
+    async def _end_instance_for_restart(self, cell: Cell, cause: Exit) -> None:
         """End the instance of ``cell`` before its restart."""
         if self.children.get(cell.name) is not cell:
             return  # The child was stopped for good while its siblings were being ended.
@@ -242,6 +244,6 @@ class Keeper:
         elif cell.state is State.RUNNING:
             cell.become_ended()
             cell.notify_watchers(exit_, True)
-        self._recovery(cell).task = self._group_task
-        await lifecycle.dismantle(cell, exit_)
+        self._get_restart_state(cell).task = self._group_task
+        await lifecycle.tear_down_instance(cell, exit_)
         self._failed.pop(cell, None)

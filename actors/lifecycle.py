@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any
 from actors import current
 from actors.cell import Cell, Instance, State
 from actors.errors import StartFailed
-from actors.exit import CRASHED, KILLED, SHUTDOWN, Exit, describe
+from actors.exit import CRASHED, KILLED, SHUTDOWN, Exit, describe_error
 from actors.log import log
-from actors.owned import name_of
+from actors.owned import get_task_name
 
 if TYPE_CHECKING:
     from actors.clock import Clock
@@ -29,25 +29,25 @@ async def start(cell: Cell) -> None:
         cell.receive = actor.receive
         if actor._starts:
             await actor.start()
-        early = cell.exit
-        if early is not None:
-            raise RuntimeError(f"it ended while it started: {early.reason} {early.error}")
+        early_exit = cell.exit
+        if early_exit is not None:
+            raise RuntimeError(f"it ended while it started: {early_exit.reason} {early_exit.error}")
     except BaseException as error:
         current.actor.reset(token)
         try:
-            await dismantle(cell, Exit(CRASHED, describe(error)))
+            await tear_down_instance(cell, Exit(CRASHED, describe_error(error)))
         finally:
             cell.release_worker()
         if isinstance(error, asyncio.CancelledError | KeyboardInterrupt):
             raise
-        failed = StartFailed(cell.path, describe(error))
-        failed.explained = getattr(error, "explained", False)
-        raise failed from error
+        start_error = StartFailed(cell.path, describe_error(error))
+        start_error.explained = getattr(error, "explained", False)
+        raise start_error from error
     current.actor.reset(token)
     cell.become_running()
 
 
-async def dismantle(cell: Cell, exit_: Exit) -> None:
+async def tear_down_instance(cell: Cell, exit_: Exit) -> None:
     """End the instance: its handler, timers, tasks and children (the youngest first), then call its ``stop`` hook."""
     cell.note_exit(exit_)
     await _end_handler(cell)
@@ -56,8 +56,8 @@ async def dismantle(cell: Cell, exit_: Exit) -> None:
     if cell.keeper is not None:
         await cell.keeper.stop_children()
     actor = cell.release_instance()
-    if actor is not None and actor._overrides("stop"):
-        await _run_stop(cell, actor, exit_)
+    if actor is not None and actor._overrides_hook("stop"):
+        await _run_stop_hook(cell, actor, exit_)
     await _cancel_tasks(cell)  # Tasks started by the stop hook.
     cell.cancel_timers()
     cell.forget_tasks()
@@ -67,7 +67,7 @@ async def stop(cell: Cell, exit_: Exit | None = None) -> None:
     """End the actor for good, whatever its state. Returns when it is dead."""
     cell.order_stop()
     if cell.parent is not None and cell.parent.keeper is not None:
-        await cell.parent.keeper.end_restart(cell)
+        await cell.parent.keeper.finish_pending_restart(cell)
     if cell.state is State.STOPPING:
         await cell.until_dead()
     if cell.is_dead():
@@ -76,23 +76,23 @@ async def stop(cell: Cell, exit_: Exit | None = None) -> None:
     if cell.state is State.ENDED:
         exit_ = cell.exit or exit_
     cell.become_stopping()
-    cell.system._stopping(cell)
+    cell.system._on_actor_stopping(cell)
     try:
-        await dismantle(cell, exit_)
+        await tear_down_instance(cell, exit_)
     except BaseException:  # The caller was cancelled; others may wait for the stop, so finish it.
         if cell.system.running:
-            cell.system.create_task(_end(cell, exit_), f"{cell.path}: end")
+            cell.system.create_task(_complete_stop(cell, exit_), f"{cell.path}: end")
         raise
-    finish(cell, exit_)
+    mark_dead(cell, exit_)
 
 
-async def _end(cell: Cell, exit_: Exit) -> None:
+async def _complete_stop(cell: Cell, exit_: Exit) -> None:
     """Complete an interrupted stop."""
-    await dismantle(cell, exit_)
-    finish(cell, exit_)
+    await tear_down_instance(cell, exit_)
+    mark_dead(cell, exit_)
 
 
-def finish(cell: Cell, exit_: Exit) -> None:
+def mark_dead(cell: Cell, exit_: Exit) -> None:
     """Mark the actor dead, free its path, and turn its queued messages into dead letters."""
     if cell.is_dead():
         return  # A failed start and a stop can both get here.
@@ -120,7 +120,7 @@ def abort(cell: Cell) -> list[asyncio.Future[Any]]:
     tasks = [task for child in reversed(children) for task in abort(child)]
     cell.cancel_timers()
     cell.unstash()
-    finish(cell, Exit(KILLED, "its system did not stop in time"))
+    mark_dead(cell, Exit(KILLED, "its system did not stop in time"))
     return tasks + [task for task in cell.tasks or () if task is not asyncio.current_task() and task.cancel()]
 
 
@@ -130,11 +130,11 @@ async def _end_handler(cell: Cell) -> None:
         return
     clock = cell.system.clock
     ended = cell.until_handler_ended()
-    if await settled(clock, cell.spec.stop_seconds, [ended]):
+    if await wait_until_done(clock, cell.spec.stop_seconds, [ended]):
         return
     log.warning("handler cancelled", actor=cell.path, after_seconds=cell.spec.stop_seconds)
     cell.cancel_handler()
-    if not await settled(clock, CANCEL_GRACE_SECONDS, [ended]):
+    if not await wait_until_done(clock, CANCEL_GRACE_SECONDS, [ended]):
         log.error("handler ignores its cancellation and is abandoned", actor=cell.path)
         cell.release_worker()
 
@@ -145,21 +145,21 @@ async def _cancel_tasks(cell: Cell) -> None:
         return
     for task in tasks:
         task.cancel()
-    if not await settled(cell.system.clock, CANCEL_GRACE_SECONDS, tasks):
-        names = [name_of(task) for task in tasks if not task.done()]
+    if not await wait_until_done(cell.system.clock, CANCEL_GRACE_SECONDS, tasks):
+        names = [get_task_name(task) for task in tasks if not task.done()]
         log.error("tasks ignore their cancellation and are abandoned", actor=cell.path, tasks=names)
 
 
-async def _run_stop(cell: Cell, actor: Instance, exit_: Exit) -> None:
+async def _run_stop_hook(cell: Cell, actor: Instance, exit_: Exit) -> None:
     system = cell.system
     context = system.context.copy()
     context.run(current.actor.set, cell)
     task = system.loop.create_task(_as_coroutine(actor.stop(exit_)), name=f"{cell.path}: stop", context=context)
     try:
-        if not await settled(system.clock, cell.spec.stop_seconds, [task]):
+        if not await wait_until_done(system.clock, cell.spec.stop_seconds, [task]):
             log.error("stop took too long and is cancelled", actor=cell.path, after_seconds=cell.spec.stop_seconds)
             task.cancel()
-            await settled(system.clock, CANCEL_GRACE_SECONDS, [task])
+            await wait_until_done(system.clock, CANCEL_GRACE_SECONDS, [task])
     except asyncio.CancelledError:
         task.cancel()
         raise
@@ -171,27 +171,27 @@ async def _as_coroutine(awaitable: Awaitable[Any]) -> None:
     await awaitable
 
 
-async def settled(clock: Clock, seconds: float, futures: Iterable[asyncio.Future[Any]]) -> bool:
+async def wait_until_done(clock: Clock, seconds: float, futures: Iterable[asyncio.Future[Any]]) -> bool:
     """Wait at most ``seconds`` until all ``futures`` are done. Neither cancels them nor raises their exceptions."""
     pending = [future for future in futures if not future.done()]
     if not pending:
         return True
     done = asyncio.get_running_loop().create_future()
 
-    def one_done(_: object) -> None:
+    def on_future_done(_: object) -> None:
         if not done.done() and all(future.done() for future in pending):
             done.set_result(True)
 
-    def time_up() -> None:
+    def on_timeout() -> None:
         if not done.done():
             done.set_result(False)
 
     for future in pending:
-        future.add_done_callback(one_done)
-    timer = clock.call_later(seconds, time_up)
+        future.add_done_callback(on_future_done)
+    timer = clock.call_later(seconds, on_timeout)
     try:
         return bool(await done)
     finally:
         timer.cancel()
         for future in pending:
-            future.remove_done_callback(one_done)
+            future.remove_done_callback(on_future_done)

@@ -16,23 +16,23 @@ class Linked(Protocol):
     def end(self, exit_: Exit) -> None: ...
 
 
-def link(one: Linked, other: Linked) -> None:
+def link(first: Linked, second: Linked) -> None:
     """Link two actors. Repeated links count once; linking an actor to itself has no effect."""
-    if one is other:
+    if first is second:
         return
-    for cell, peer in ((one, other), (other, one)):
+    for cell, peer in ((first, second), (second, first)):
         if cell.links is None:
             cell.links = {}
         cell.links[peer] = None
 
 
-def unlink(one: Linked, other: Linked) -> None:
-    for cell, peer in ((one, other), (other, one)):
+def unlink(first: Linked, second: Linked) -> None:
+    for cell, peer in ((first, second), (second, first)):
         if cell.links is not None:
             cell.links.pop(peer, None)
 
 
-def part(cell: Linked, exit_: Exit) -> None:
+def propagate_exit(cell: Linked, exit_: Exit) -> None:
     """Remove the links of an instance that ended; after an abnormal end, end the linked instances too."""
     linked, cell.links = cell.links, None
     for peer in linked or ():

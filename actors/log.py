@@ -13,7 +13,7 @@ from actors.errors import ActorError
 
 NAME = "actors"
 """The name of the logger."""
-HERE = __file__.rpartition("/")[0] + "/"
+LIBRARY_DIRECTORY = __file__.rpartition("/")[0] + "/"
 
 
 class Log:
@@ -44,33 +44,33 @@ class Log:
         return type(self)(fields, name=self._name)
 
     def debug(self, event: str, *args: Any, **fields: Any) -> None:
-        self._write("debug", logging.DEBUG, event, args, fields)
+        self._write_entry("debug", logging.DEBUG, event, args, fields)
 
     def info(self, event: str, *args: Any, **fields: Any) -> None:
-        self._write("info", logging.INFO, event, args, fields)
+        self._write_entry("info", logging.INFO, event, args, fields)
 
     def warning(self, event: str, *args: Any, **fields: Any) -> None:
-        self._write("warning", logging.WARNING, event, args, fields)
+        self._write_entry("warning", logging.WARNING, event, args, fields)
 
     def error(self, event: str, *args: Any, **fields: Any) -> None:
-        self._write("error", logging.ERROR, event, args, fields)
+        self._write_entry("error", logging.ERROR, event, args, fields)
 
     def critical(self, event: str, *args: Any, **fields: Any) -> None:
-        self._write("critical", logging.CRITICAL, event, args, fields)
+        self._write_entry("critical", logging.CRITICAL, event, args, fields)
 
     def exception(self, event: str, *args: Any, **fields: Any) -> None:
         """Log an error with the traceback of the exception that is being handled."""
-        self._write("error", logging.ERROR, event, args, {"exc_info": True, **fields})
+        self._write_entry("error", logging.ERROR, event, args, {"exc_info": True, **fields})
 
     def log(self, level: int, event: str, *args: Any, **fields: Any) -> None:
         """Log with a level of ``logging``."""
-        self._write(logging.getLevelName(level).lower(), level, event, args, fields)
+        self._write_entry(logging.getLevelName(level).lower(), level, event, args, fields)
 
     warn = warning
     fatal = critical
     msg = info
 
-    def _write(self, method: str, level: int, event: str, args: tuple[Any, ...], fields: dict[str, Any]) -> None:
+    def _write_entry(self, method: str, level: int, event: str, args: tuple[Any, ...], fields: dict[str, Any]) -> None:
         structlog = sys.modules.get("structlog")
         if structlog is not None and structlog.is_configured():
             if self._structured is None:
@@ -83,26 +83,28 @@ class Log:
         error = fields.pop("exc_info", None)
         fields = {**self._fields, **fields}
         text = event % args if args else event
-        details = "".join(f" {name}={_shown(value)}" for name, value in fields.items())
-        logger.log(level, "%s%s", text, details, exc_info=_cause(error), stacklevel=3, extra={"fields": fields})
+        details = "".join(f" {name}={_format_field_value(value)}" for name, value in fields.items())
+        logger.log(
+            level, "%s%s", text, details, exc_info=_strip_library_frames(error), stacklevel=3, extra={"fields": fields}
+        )
 
 
-def _cause(error: Any) -> Any:
-    """``exc_info`` without the library's frames at the top of the traceback, which take long to format.
+def _strip_library_frames(error: Any) -> Any:
+    """Return ``exc_info`` without the library's frames at the top of the traceback, which take long to format.
 
     Returns None for an error that the library raised itself, because the log entry's fields already have its text.
     """
     if not isinstance(error, BaseException):
         return error
     trace = error.__traceback__
-    while trace is not None and trace.tb_frame.f_code.co_filename.startswith(HERE):
+    while trace is not None and trace.tb_frame.f_code.co_filename.startswith(LIBRARY_DIRECTORY):
         trace = trace.tb_next
     if trace is not None:
         return type(error), error, trace
     return None if isinstance(error, ActorError) and error.__cause__ is None else error
 
 
-def _shown(value: Any) -> str:
+def _format_field_value(value: Any) -> str:
     text = str(value)
     return text if text and text.isprintable() and not set(" ='\"") & set(text) else repr(text)
 

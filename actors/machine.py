@@ -67,7 +67,7 @@ class StateMachine(Actor):
     async def start(self) -> None:
         self.state = self.state or self.initial  # Keeps the stored state if the class has ``state: Durable[str]``.
         await self.enter("", self.state)
-        await self._settle()
+        await self._apply_pending_transitions()
 
     async def enter(self, old: str, new: str) -> None:
         """Called after each transition, and at the start with ``old`` = "". It may call ``to`` again."""
@@ -77,7 +77,7 @@ class StateMachine(Actor):
             return None
         self._next = None
         result = await getattr(self, self.state)(message)
-        await self._settle()
+        await self._apply_pending_transitions()
         return result
 
     def to(self, state: str, timeout: float | None = None) -> None:
@@ -97,10 +97,10 @@ class StateMachine(Actor):
             self._alarm = self.context.signal_after(seconds, StateTimeout(self.state, self._number))
 
     def postpone(self) -> Any:
-        """``return self.postpone()``: handle the message again after the next transition, before all newer messages."""
+        """Handle the message again after the next transition, before all newer messages: ``return self.postpone()``."""
         return self.context.stash()
 
-    async def _settle(self) -> None:
+    async def _apply_pending_transitions(self) -> None:
         for _ in range(MAX_CHAIN):
             if self._next is None:
                 return

@@ -58,7 +58,7 @@ class Mailbox(msgspec.Struct, frozen=True):
             raise ValueError(f"expected a capacity of at least 1, found {self.capacity}")
 
 
-NO_MAIL: Final[deque[Any]] = deque(maxlen=0)
+EMPTY_QUEUE: Final[deque[Any]] = deque(maxlen=0)
 """Shared queue of actors without messages: an empty deque of its own would double the memory of an idle actor."""
 
 
@@ -71,13 +71,13 @@ class Box:
         self.capacity = spec.capacity
         self.overflow = overflow = spec.overflow
         keyed = overflow.key is not None
-        self.normal: deque[Frame] = KeyedQueue() if keyed else NO_MAIL
+        self.normal: deque[Frame] = KeyedQueue() if keyed else EMPTY_QUEUE
         self.open_limit = 0 if keyed or observed else spec.capacity
         # While the normal queue is shorter than this, senders append to it directly; 0 makes all use ``offer``.
         self.limit = 0
         self.urgent: deque[Frame] | None = None
         # the senders that wait for room: (normal, urgent)
-        self.waiting: tuple[deque[Waiting], deque[Waiting]] | None = None
+        self.waiting: tuple[deque[WaitingSender], deque[WaitingSender]] | None = None
         self.check: Callable[[Frame], object] | None = None  # validates each frame; its error reaches the sender
         self.dropped = 0
 
@@ -91,25 +91,25 @@ class Box:
         """
         if self.check is not None:
             self.check(frame)
-        queue = self._queue(urgent)
+        queue = self._get_queue(urgent)
         if isinstance(queue, KeyedQueue):
             assert self.overflow.key is not None, "keep_latest has a key"
-            return self._count(queue.put(self.overflow.key(message), frame, self.capacity))
+            return self._count_dropped(queue.put(self.overflow.key(message), frame, self.capacity))
         if len(queue) < self.capacity and not (self.waiting and self.waiting[urgent]):
             queue.append(frame)
             return None
         policy = self.overflow.policy
         if policy is Policy.DROP_NEWEST:
-            return self._count(frame)
+            return self._count_dropped(frame)
         if policy in (Policy.DROP_OLDEST, Policy.KEEP_LATEST):
             oldest = queue.popleft()
             queue.append(frame)
-            return self._count(oldest)
+            return self._count_dropped(oldest)
         return policy
 
-    def full(self, urgent: bool) -> bool:
+    def is_full(self, urgent: bool) -> bool:
         """Whether the next message would be dropped, refused or have to wait."""
-        return bool(self.waiting and self.waiting[urgent]) or len(self._queue(urgent)) >= self.capacity
+        return bool(self.waiting and self.waiting[urgent]) or len(self._get_queue(urgent)) >= self.capacity
 
     def refuses(self, urgent: bool) -> bool:
         """Whether a message that cannot wait would be refused. Other threads may call it, as it changes nothing."""
@@ -121,31 +121,31 @@ class Box:
         """Disable the fast path for senders. The slow path finds out that the actor accepts no more messages."""
         self.limit = self.open_limit = 0
 
-    def check_all(self, check: Callable[[Frame], object]) -> None:
+    def set_frame_check(self, check: Callable[[Frame], object]) -> None:
         """Call ``check`` with each new frame. What it raises reaches the sender, and the frame is not enqueued."""
         self.check = check
         self.open_limit = 0
-        self._set_limit()
+        self._update_fast_path_limit()
 
-    def rest(self) -> None:
+    def release_empty_queue(self) -> None:
         """Release the empty queue of an actor that rarely gets messages."""
         if not self.normal and not isinstance(self.normal, KeyedQueue):
-            self.normal = NO_MAIL
+            self.normal = EMPTY_QUEUE
             self.limit = 0
 
-    def _set_limit(self) -> None:
-        self.limit = 0 if self.waiting or self.normal is NO_MAIL else self.open_limit
+    def _update_fast_path_limit(self) -> None:
+        self.limit = 0 if self.waiting or self.normal is EMPTY_QUEUE else self.open_limit
 
-    def _count(self, dropped: Frame | None) -> Frame | None:
+    def _count_dropped(self, dropped: Frame | None) -> Frame | None:
         if dropped is not None:
             self.dropped += 1
         return dropped
 
-    def _queue(self, urgent: bool) -> deque[Frame]:
+    def _get_queue(self, urgent: bool) -> deque[Frame]:
         if not urgent:
-            if self.normal is NO_MAIL:
+            if self.normal is EMPTY_QUEUE:
                 self.normal = deque()
-                self._set_limit()
+                self._update_fast_path_limit()
             return self.normal
         if self.urgent is None:
             self.urgent = deque()
@@ -166,27 +166,27 @@ class Box:
             return
         normal, urgent = self.waiting
         if urgent:
-            self._admit(urgent, self._queue(True))
+            self._admit_senders(urgent, self._get_queue(True))
         if normal:
-            self._admit(normal, self._queue(False))
+            self._admit_senders(normal, self._get_queue(False))
         if not normal and not urgent:
             self.waiting = None
-            self._set_limit()
+            self._update_fast_path_limit()
 
-    def _admit(self, waiting: deque[Waiting], queue: deque[Frame]) -> None:
+    def _admit_senders(self, waiting: deque[WaitingSender], queue: deque[Frame]) -> None:
         while waiting:
             frame, room, asker = waiting[0]
-            gone = room.cancelled() or (asker is not None and asker.done())
-            if not gone and len(queue) >= self.capacity:
+            gave_up = room.cancelled() or (asker is not None and asker.done())
+            if not gave_up and len(queue) >= self.capacity:
                 return
             waiting.popleft()
-            if not gone:
+            if not gave_up:
                 queue.append(frame)
                 room.set_result(True)
 
     def put_back(self, frames: Iterable[Frame]) -> None:
         """Return stashed frames to the front of the queue in the given order, even beyond the capacity."""
-        self._queue(False).extendleft(reversed(list(frames)))
+        self._get_queue(False).extendleft(reversed(list(frames)))
 
     def drain(self) -> Iterator[Frame]:
         """Remove and yield all frames; waiting senders are told that their messages were not accepted."""
@@ -201,7 +201,7 @@ class Box:
                 yield frame
 
 
-Waiting = tuple[Frame, "asyncio.Future[bool]", "asyncio.Future[Any] | None"]
+WaitingSender = tuple[Frame, "asyncio.Future[bool]", "asyncio.Future[Any] | None"]
 
 
 class KeyedQueue(deque[Frame]):

@@ -23,11 +23,11 @@ async def ask_many(
     """
     targets = list(refs)
     sender = current.actor.get()
-    if sender is not None and current.handling(sender):
+    if sender is not None and current.is_in_handler(sender):
         for ref in targets:
             ref.check_cycle(sender)
-    answers: list[Any] = await asyncio.gather(*(ref.ask(message, timeout) for ref in targets), return_exceptions=True)
-    for answer in answers:
-        if isinstance(answer, BaseException) and not isinstance(answer, ActorError):
-            raise answer
-    return answers
+    replies: list[Any] = await asyncio.gather(*(ref.ask(message, timeout) for ref in targets), return_exceptions=True)
+    for reply in replies:
+        if isinstance(reply, BaseException) and not isinstance(reply, ActorError):
+            raise reply
+    return replies

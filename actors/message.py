@@ -18,7 +18,7 @@ _tables: weakref.WeakSet[TypeTable] = weakref.WeakSet()
 class TypeTable(Protocol):
     """A cache of objects compiled for message types, cleared when a type is redefined."""
 
-    def forget(self) -> None: ...
+    def clear_caches(self) -> None: ...
 
 
 def type_name(cls: type) -> str:
@@ -77,7 +77,7 @@ class Message(msgspec.Struct, metaclass=MessageMeta):
         _types[name] = cls
         if previous is not None:  # A module was reloaded or a notebook cell ran again: use the newest definition.
             for table in list(_tables):
-                table.forget()
+                table.clear_caches()
 
 
 class Tell(Message, wire_name="actors.message.Tell"):
@@ -85,7 +85,7 @@ class Tell(Message, wire_name="actors.message.Tell"):
 
     if TYPE_CHECKING:
 
-        def _told(self) -> Self: ...
+        def _as_tell(self) -> Self: ...
 
 
 class Shared(Tell, wire_name="actors.message.Shared"):
@@ -101,7 +101,7 @@ class Ask(Message, Generic[R], wire_name="actors.message.Ask"):
 
     if TYPE_CHECKING:
 
-        def _asked(self) -> tuple[Self, R]: ...
+        def _as_ask(self) -> tuple[Self, R]: ...
 
 
 class Turn(Ask[None], wire_name="actors.message.Turn"):
@@ -115,16 +115,16 @@ class Progress(Tell, wire_name="actors.message.Progress"):
     value: Any
 
 
-class Told(Protocol[M]):
+class TellOf(Protocol[M]):
     """Lets type checkers verify that a ``Tell`` is among the message types ``M`` that its receiver takes."""
 
-    def _told(self) -> M: ...
+    def _as_tell(self) -> M: ...
 
 
-class Asked(Protocol[M, R_co]):
+class AskOf(Protocol[M, R_co]):
     """For type checkers: an ``Ask`` that is one of the messages ``M``, with its reply type."""
 
-    def _asked(self) -> tuple[M, R_co]: ...
+    def _as_ask(self) -> tuple[M, R_co]: ...
 
 
 def find_type(name: str) -> type[Message] | None:
@@ -133,7 +133,7 @@ def find_type(name: str) -> type[Message] | None:
 
 
 def watch_types(table: TypeTable) -> None:
-    """Call ``table.forget`` whenever a message type is redefined. Only a weak reference to ``table`` is kept."""
+    """Call ``table.clear_caches`` whenever a message type is redefined. Only a weak reference to ``table`` is kept."""
     _tables.add(table)
 
 

@@ -22,7 +22,7 @@ GAUGES = (
     ("mailbox_messages", "Messages that wait."),
     ("tasks", "Owned tasks that run."),
 )
-"""Name and help text of the gauges for each actor class, in the order in which ``_of_kinds`` computes them."""
+"""Name and help text of the gauges for each actor class, in the order in which ``_collect_per_class`` computes them."""
 COUNTERS = (
     ("handled_messages", "Messages handled."),
     ("dropped_messages", "Messages that an overflow policy dropped."),
@@ -47,55 +47,55 @@ class Metrics(Collector):
         if not hasattr(system, "root"):
             return []
         if get_ident() == system.thread or not system.loop.is_running():
-            return self._read()
+            return self._read_metrics()
         return asyncio.run_coroutine_threadsafe(self._read_in_loop(), system.loop).result(SCRAPE_SECONDS)
 
     async def _read_in_loop(self) -> list[Metric]:
         """Read the metrics in the system's event loop, because the supervision tree is not thread-safe."""
-        return self._read()
+        return self._read_metrics()
 
-    def _read(self) -> list[Metric]:
-        return [*self._of_kinds(), *self._of_system()]
+    def _read_metrics(self) -> list[Metric]:
+        return [*self._collect_per_class(), *self._collect_system_metrics()]
 
-    def _of_kinds(self) -> Iterator[Metric]:
+    def _collect_per_class(self) -> Iterator[Metric]:
         living: dict[str, list[float]] = {}
-        for node in _walk(self._system.tree()):
-            held = living.setdefault(node.kind, [0] * len(GAUGES))
-            for position, figure in enumerate((1, node.statistics.mailbox, node.statistics.tasks)):
-                held[position] += figure
+        for node in _walk_descendants(self._system.tree()):
+            gauge_values = living.setdefault(node.kind, [0] * len(GAUGES))
+            for position, value in enumerate((1, node.statistics.mailbox, node.statistics.tasks)):
+                gauge_values[position] += value
         totals = {kind: msgspec.structs.astuple(total) for kind, total in self._system.totals().items()}
-        yield from self._family(GaugeMetricFamily, GAUGES, living)
-        yield from self._family(CounterMetricFamily, COUNTERS, totals)
+        yield from self._build_families(GaugeMetricFamily, GAUGES, living)
+        yield from self._build_families(CounterMetricFamily, COUNTERS, totals)
 
-    def _family(
-        self, family: Any, metrics: Sequence[tuple[str, str]], figures: Mapping[str, Sequence[float]]
+    def _build_families(
+        self, family: Any, metrics: Sequence[tuple[str, str]], values_by_kind: Mapping[str, Sequence[float]]
     ) -> Iterator[Metric]:
-        for position, (name, text) in enumerate(metrics):
-            metric = family(f"actors_{name}", text, labels=["system", "kind"])
-            for kind, found in figures.items():
-                metric.add_metric([self._system.name, kind], found[position])
+        for position, (name, help_text) in enumerate(metrics):
+            metric = family(f"actors_{name}", help_text, labels=["system", "kind"])
+            for kind, values in values_by_kind.items():
+                metric.add_metric([self._system.name, kind], values[position])
             yield metric
 
-    def _of_system(self) -> Iterator[Metric]:
-        found = self._system.statistics()
+    def _collect_system_metrics(self) -> Iterator[Metric]:
+        statistics = self._system.statistics()
         name = [self._system.name]
-        letters = CounterMetricFamily("actors_dead_letters", "Undeliverable frames.", labels=["system", "reason"])
-        for reason, count in found.dead_letters.items():
-            letters.add_metric([*name, reason], count)
-        yield letters
-        for metric, text, value in (
-            ("asks_waiting", "Asks that wait for a reply.", found.asks),
-            ("workers", "Tasks in which handlers run.", found.workers),
+        dead_letters = CounterMetricFamily("actors_dead_letters", "Undeliverable frames.", labels=["system", "reason"])
+        for reason, count in statistics.dead_letters.items():
+            dead_letters.add_metric([*name, reason], count)
+        yield dead_letters
+        for metric, help_text, value in (
+            ("asks_waiting", "Asks that wait for a reply.", statistics.asks),
+            ("workers", "Tasks in which handlers run.", statistics.workers),
         ):
-            gauge = GaugeMetricFamily(f"actors_{metric}", text, labels=["system"])
+            gauge = GaugeMetricFamily(f"actors_{metric}", help_text, labels=["system"])
             gauge.add_metric(name, value)
             yield gauge
         spawned = CounterMetricFamily("actors_spawned", "Actors spawned.", labels=["system"])
-        spawned.add_metric(name, found.spawned)
+        spawned.add_metric(name, statistics.spawned)
         yield spawned
 
 
-def _walk(node: Node) -> Iterator[Node]:
+def _walk_descendants(node: Node) -> Iterator[Node]:
     for child in node.children:
         yield child
-        yield from _walk(child)
+        yield from _walk_descendants(child)

@@ -18,7 +18,7 @@ class Names:
     def __init__(self, system: Runtime) -> None:
         self._system = system
         self._refs: dict[str, Ref[Any]] = {}
-        self._of: dict[Ref[Any], dict[str, None]] = {}
+        self._names_by_ref: dict[Ref[Any], dict[str, None]] = {}
 
     def register(self, name: str, ref: Ref[Any]) -> None:
         """Name the actor at ``ref``. Raises ``NameTaken`` if another actor has ``name``, ``Down`` if there is none."""
@@ -31,7 +31,7 @@ class Names:
                 raise Down(ref, MISSING)
             ref = cell.ref
         self._refs[name] = ref
-        self._of.setdefault(ref, {})[name] = None
+        self._names_by_ref.setdefault(ref, {})[name] = None
         ref.watch(self)
         if name not in self._refs:
             raise Down(ref, MISSING, "it was gone at once")
@@ -41,10 +41,10 @@ class Names:
         ref = self._refs.pop(name, None)
         if ref is None:
             return False
-        names = self._of[ref]
+        names = self._names_by_ref[ref]
         del names[name]
         if not names:
-            del self._of[ref]
+            del self._names_by_ref[ref]
         return True
 
     def find(self, name: str) -> Ref[Any] | None:
@@ -53,7 +53,7 @@ class Names:
 
     def of(self, ref: Ref[Any]) -> tuple[str, ...]:
         """The names of one actor, in order of registration."""
-        return tuple(self._of.get(ref, ()))
+        return tuple(self._names_by_ref.get(ref, ()))
 
     def all(self) -> dict[str, Ref[Any]]:
         """All registered names with their actors."""
@@ -64,5 +64,5 @@ class Names:
         if down.restarting:
             down.ref.watch(self)
             return
-        for name in self._of.pop(down.ref, ()):
+        for name in self._names_by_ref.pop(down.ref, ()):
             del self._refs[name]

@@ -8,8 +8,8 @@ from actors.accepted import accepted_types
 from actors.actor import Actor
 from actors.context import Context
 from actors.exit import Exit
-from actors.keeper import Keeper
-from actors.keyed import Keyring
+from actors.keeper import RestartManager
+from actors.keyed import KeyedRestartManager
 from actors.supervision import DynamicSupervisor, Keyed, Supervisor
 
 if TYPE_CHECKING:
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 SUPERVISORS = (Supervisor, DynamicSupervisor, Keyed)
 
 
-class Overseer(Actor):
+class SupervisorActor(Actor):
     """The actor that runs a ``Supervisor``, ``DynamicSupervisor`` or ``Keyed``. It takes no messages."""
 
     def __init__(self, spec: Supervisor | DynamicSupervisor | Keyed) -> None:
@@ -32,7 +32,8 @@ class Overseer(Actor):
             await self.context.spawn(spec)
 
     async def on_child_exit(self, child: Ref[Any], exit: Exit) -> None:
-        """Does nothing: the keeper enforces the restart limit, and other final exits of children are no failure."""
+        """Does nothing: the restart manager enforces the restart limit, and other final exits of children are no
+        failure."""
 
 
 class Root(Actor):
@@ -42,23 +43,23 @@ class Root(Actor):
         pass
 
 
-def _make_keeper(cell: Cell, spec: Supervisor | DynamicSupervisor | Keyed) -> None:
+def _attach_restart_manager(cell: Cell, spec: Supervisor | DynamicSupervisor | Keyed) -> None:
     match spec:
         case Supervisor():
-            Keeper(cell, spec.strategy, spec.intensity, shared=True)
+            RestartManager(cell, spec.strategy, spec.intensity, shared=True)
         case DynamicSupervisor():
-            Keeper(cell, intensity=spec.intensity, shared=True)
+            RestartManager(cell, intensity=spec.intensity, shared=True)
         case Keyed():
-            Keyring(cell, spec)
+            KeyedRestartManager(cell, spec)
 
 
-def make(cell: Cell) -> Actor:
+def create_instance(cell: Cell) -> Actor:
     """Create the next instance of ``cell``'s actor and its context."""
     factory: Any = cell.spec.factory
     actor: Any
     if type(factory) in SUPERVISORS:
-        actor = Overseer(factory)
-        _make_keeper(cell, factory)
+        actor = SupervisorActor(factory)
+        _attach_restart_manager(cell, factory)
     else:
         actor = factory(*cell.spec.args)
         if not isinstance(actor, Actor):
@@ -68,9 +69,11 @@ def make(cell: Cell) -> Actor:
     try:
         cell.routes = codec.tables[cls]
     except KeyError:
-        from actors.durable.hooks import prepare  # Imported here, so that ``import actors`` does not load it.
+        from actors.durable.hooks import (
+            prepare_actor_class,  # Imported here, so that ``import actors`` does not load it.
+        )
 
-        prepare(cls, Actor)
+        prepare_actor_class(cls, Actor)
         cls._starts = cls.start is not Actor.start
         cell.routes = codec.add_table(cls, accepted_types(cls, Actor))
     return actor  # type: ignore[no-any-return]

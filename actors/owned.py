@@ -12,7 +12,7 @@ from actors.asks import OK
 from actors.call import read_call
 from actors.codec import Frame
 from actors.errors import AskCycle, Refused
-from actors.exit import CRASHED, KILLED, Exit, describe
+from actors.exit import CRASHED, KILLED, Exit, describe_error
 from actors.log import log
 from actors.trace import Trace
 
@@ -54,11 +54,11 @@ def start_task(cell: Cell, coroutine: Coroutine[Any, Any, Any], name: str, trace
     if trace is not None:
         context.run(current.cause.set, trace)
     task = cell.system.loop.create_task(coroutine, name=f"{cell.path}: {name}", context=context)
-    _own(cell, task)
+    _register_task(cell, task)
     return task
 
 
-def _own(cell: Cell, work: asyncio.Future[Any], sends: bool = False) -> None:
+def _register_task(cell: Cell, work: asyncio.Future[Any], sends: bool = False) -> None:
     if cell.tasks is None:
         cell.tasks = {}
     cell.tasks[work] = sends
@@ -70,8 +70,8 @@ def start_background(
     """Start an owned task whose crash is the actor's crash. With ``sends``, a drain waits for the task to end."""
     task = start_task(cell, coroutine, name, current.current_cause())
     if sends:
-        _own(cell, task, sends)
-    task.add_done_callback(partial(_background_ended, cell))
+        _register_task(cell, task, sends)
+    task.add_done_callback(partial(_on_background_task_done, cell))
     return task
 
 
@@ -116,35 +116,35 @@ def start_later(cell: Cell, later: Later, correlation: int, frame: Frame) -> Non
     cell.begin_reply()
     work = later.reply
     if isinstance(work, asyncio.Future):
-        _own(cell, work)
+        _register_task(cell, work)
     else:
         work = start_task(cell, work, later.name, cell.trace)
-    work.add_done_callback(partial(_later_ended, cell, correlation, frame))
+    work.add_done_callback(partial(_on_reply_task_done, cell, correlation, frame))
     if later.while_asked:
         when_asker_left(cell, work.cancel)
 
 
-def _background_ended(cell: Cell, task: asyncio.Task[Any]) -> None:
-    if not _release(cell, task) or task.cancelled():
+def _on_background_task_done(cell: Cell, task: asyncio.Task[Any]) -> None:
+    if not _unregister_task(cell, task) or task.cancelled():
         return
     error = task.exception()
     if error is not None:
-        cell.end(Exit(CRASHED, f"{describe(error)} (in the task {task.get_name()!r})"), error)
+        cell.end(Exit(CRASHED, f"{describe_error(error)} (in the task {task.get_name()!r})"), error)
 
 
-def _later_ended(cell: Cell, correlation: int, frame: Frame, task: asyncio.Future[Any]) -> None:
+def _on_reply_task_done(cell: Cell, correlation: int, frame: Frame, task: asyncio.Future[Any]) -> None:
     try:
         if not task.cancelled():
-            _give_reply(cell, correlation, frame, task)
+            _send_later_reply(cell, correlation, frame, task)
         elif correlation:
             exit_ = cell.exit or Exit(KILLED, "the task of the reply was cancelled")
             cell.system.answer_down(correlation, cell, exit_)
     finally:
-        if _release(cell, task):
+        if _unregister_task(cell, task):
             cell.end_reply()
 
 
-def _give_reply(cell: Cell, correlation: int, frame: Frame, task: asyncio.Future[Any]) -> None:
+def _send_later_reply(cell: Cell, correlation: int, frame: Frame, task: asyncio.Future[Any]) -> None:
     system = cell.system
     error = task.exception()
     if error is None and task.result() is ELSEWHERE:
@@ -157,17 +157,17 @@ def _give_reply(cell: Cell, correlation: int, frame: Frame, task: asyncio.Future
         system.refuse(correlation, error)
     elif error is not None:
         cell.crashes += 1
-        log.error("the task of a reply crashed", actor=cell.path, task=name_of(task), exc_info=error)
-        system.refuse(correlation, Refused("crashed", describe(error)))
+        log.error("the task of a reply crashed", actor=cell.path, task=get_task_name(task), exc_info=error)
+        system.refuse(correlation, Refused("crashed", describe_error(error)))
     elif correlation and not system.asks.answer(correlation, OK, body):
         system.dead_letters.publish(cell.path, frame, "late")
 
 
-def name_of(work: asyncio.Future[Any]) -> str:
+def get_task_name(work: asyncio.Future[Any]) -> str:
     return work.get_name() if isinstance(work, asyncio.Task) else "a future"
 
 
-def _release(cell: Cell, task: asyncio.Future[Any]) -> bool:
+def _unregister_task(cell: Cell, task: asyncio.Future[Any]) -> bool:
     """Forget a finished task. Returns False if it belonged to an earlier instance, which abandoned it."""
     if cell.tasks is None or task not in cell.tasks:
         return False

@@ -9,13 +9,13 @@ from contextvars import Context
 from typing import Any, NoReturn
 
 
-class Parked:
+class ParkedWorker:
     """A reusable awaitable on which one task waits. It has the methods of a future that ``asyncio.Task`` calls."""
 
     __slots__ = ("_asyncio_future_blocking", "_cancelled", "_context", "_loop", "_wake_up", "done")
 
     _context: Context
-    _wake_up: Callable[[Parked], object]
+    _wake_up: Callable[[ParkedWorker], object]
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
@@ -29,7 +29,7 @@ class Parked:
         self.done = True
         self._loop.call_soon(self._wake_up, self, context=self._context)
 
-    def step(self, current: asyncio.Task[Any] | None) -> None:
+    def resume_now(self, current: asyncio.Task[Any] | None) -> None:
         """Let the task continue now, until it waits again. ``current`` is the calling task."""
         loop = self._loop
         if current is None:
@@ -40,13 +40,13 @@ class Parked:
         try:
             self._context.run(self._wake_up, self)
         except (KeyboardInterrupt, SystemExit) as error:  # Raise the error in the event loop, not in the caller.
-            loop.call_soon(_raise, error)
+            loop.call_soon(_raise_error, error)
         finally:
             _enter_task(loop, current)
 
     # The waiting task calls the methods below.
 
-    def __await__(self) -> Generator[Parked, None, None]:
+    def __await__(self) -> Generator[ParkedWorker, None, None]:
         self.done = False
         self._asyncio_future_blocking = True
         yield self
@@ -54,7 +54,7 @@ class Parked:
     def get_loop(self) -> asyncio.AbstractEventLoop:
         return self._loop
 
-    def add_done_callback(self, wake_up: Callable[[Parked], object], *, context: Context) -> None:
+    def add_done_callback(self, wake_up: Callable[[ParkedWorker], object], *, context: Context) -> None:
         self._wake_up = wake_up
         self._context = context
 
@@ -70,5 +70,5 @@ class Parked:
         return True
 
 
-def _raise(error: BaseException) -> NoReturn:
+def _raise_error(error: BaseException) -> NoReturn:
     raise error

@@ -75,29 +75,29 @@ class Pool(Actor):
         self._spec = msgspec.structs.replace(spec, restart=temporary, name=None)
         self._size = size or PoolSize()
         self._idle: list[tuple[Ref[Any], float]] = []  # (worker, idle since); the last entry is used first
-        self._queue: deque[asyncio.Future[Ref[Any]]] = deque()
-        self._deaths: deque[float] = deque()
-        self._workers = self._done = 0
-        self._armed = False
+        self._pending_claims: deque[asyncio.Future[Ref[Any]]] = deque()
+        self._idle_exit_times: deque[float] = deque()
+        self._worker_count = self._done_count = 0
+        self._shrink_scheduled = False
 
     async def start(self) -> None:
-        while self._workers < self._size.minimum:
-            self._workers += 1
-            self._free(await self.context.spawn(self._spec))
+        while self._worker_count < self._size.minimum:
+            self._worker_count += 1
+            self._release_worker(await self.context.spawn(self._spec))
 
     async def receive(self, message: Any) -> Any:
         match message:
             case Shrink():
-                await self._shrink()
+                await self._stop_idle_workers()
             case Progress():
                 pass
             case PoolStatus():
-                queued = sum(not claim.done() for claim in self._queue)
-                return PoolStatistics(self._workers, len(self._idle), queued, self._done)
+                queued = sum(not claim.done() for claim in self._pending_claims)
+                return PoolStatistics(self._worker_count, len(self._idle), queued, self._done_count)
             case _:
-                claim, waiting = self._claim(), Abandonable()
-                left = when_asker_left(self.context._cell, partial(_give_up, claim, waiting))
-                return self.context.later(self._job(message, claim, left, waiting), "job")
+                claim, reply_wait = self._claim_worker(), Abandonable()
+                has_asker_left = when_asker_left(self.context._cell, partial(_abandon_job, claim, reply_wait))
+                return self.context.later(self._run_job_when_claimed(message, claim, has_asker_left, reply_wait), "job")
         return None
 
     async def on_child_exit(self, child: Ref[Any], exit: Exit) -> None:
@@ -106,100 +106,106 @@ class Pool(Actor):
 
         An idle worker's exit counts towards the restart limit, to prevent endless replacement.
         """
-        self._workers -= 1
+        self._worker_count -= 1
         now = self.context.clock.monotonic()
         if any(ref == child for ref, _ in self._idle):
             self._idle = [(ref, since) for ref, since in self._idle if ref != child]
-            if self._size.intensity.exceeded(self._deaths, now):
+            if self._size.intensity.exceeded(self._idle_exit_times, now):
                 raise Escalated(child.path, f"workers end without a job, the last by: {exit.error}")
-            self._deaths.append(now)
-            if len(self._deaths) > self._size.intensity.restarts:
-                self._deaths.popleft()
-        while self._workers < self._size.minimum or (self._queue and self._workers < self._size.maximum):
-            self._grow()
+            self._idle_exit_times.append(now)
+            if len(self._idle_exit_times) > self._size.intensity.restarts:
+                self._idle_exit_times.popleft()
+        while self._worker_count < self._size.minimum or (
+            self._pending_claims and self._worker_count < self._size.maximum
+        ):
+            self._add_worker()
 
-    def _claim(self) -> asyncio.Future[Ref[Any]]:
+    def _claim_worker(self) -> asyncio.Future[Ref[Any]]:
         """Reserve the next free worker, first come first served."""
         claim: asyncio.Future[Ref[Any]] = self.context.system.loop.create_future()
         if self._idle:
             claim.set_result(self._idle.pop()[0])
         else:
-            self._queue.append(claim)
-            if self._workers < self._size.maximum:
-                self._grow()
+            self._pending_claims.append(claim)
+            if self._worker_count < self._size.maximum:
+                self._add_worker()
         return claim
 
-    def _grow(self) -> None:
-        self._workers += 1
-        self.context.task(self._add(), "a worker starts")
+    def _add_worker(self) -> None:
+        self._worker_count += 1
+        self.context.task(self._spawn_worker(), "a worker starts")
 
-    async def _add(self) -> None:
-        self._free(await self.context.spawn(self._spec))
+    async def _spawn_worker(self) -> None:
+        self._release_worker(await self.context.spawn(self._spec))
 
-    async def _job(
-        self, message: Message, claim: asyncio.Future[Ref[Any]], left: Callable[[], bool], waiting: Abandonable
+    async def _run_job_when_claimed(
+        self,
+        message: Message,
+        claim: asyncio.Future[Ref[Any]],
+        has_asker_left: Callable[[], bool],
+        reply_wait: Abandonable,
     ) -> Any:
         worker = await claim
-        if left():
-            self._free(worker)
+        if has_asker_left():
+            self._release_worker(worker)
             return ELSEWHERE
-        return await self._run(worker, message, waiting)
+        return await self._ask_worker(worker, message, reply_wait)
 
-    async def _run(self, worker: Ref[Any], message: Message, waiting: Abandonable) -> Any:
+    async def _ask_worker(self, worker: Ref[Any], message: Message, reply_wait: Abandonable) -> Any:
         """Let a reserved worker do a job. Kills the worker if the job takes too long.
 
-        Abandoning ``waiting`` cancels the ask to the worker. The worker stays reserved until it has ended the job.
+        Abandoning ``reply_wait`` cancels the ask to the worker. The worker stays reserved until it has ended the job.
         """
         system = self.context.system
         deadline = system.clock.monotonic() + self._size.job_seconds
         try:
-            async with waiting:
+            async with reply_wait:
                 reply = await worker.ask(cast("Ask[Any]", message), self._size.job_seconds)
         except AskTimeout:
             system.kill(worker.path)
             raise
         except Refused:
-            cell = system.cell_of(worker) if waiting.abandoned else None
+            cell = system.cell_of(worker) if reply_wait.abandoned else None
             if cell is not None and not await drain(cell, deadline - system.clock.monotonic()):
                 system.kill(worker.path)
             raise
         finally:
-            self._done += 1
+            self._done_count += 1
             cell = self.context.system.cells.get(worker.path)
             if cell is not None and cell.state is State.RUNNING:
-                self._free(worker)
+                self._release_worker(worker)
         return reply
 
-    def _free(self, worker: Ref[Any]) -> None:
-        while self._queue:
-            claim = self._queue.popleft()
+    def _release_worker(self, worker: Ref[Any]) -> None:
+        while self._pending_claims:
+            claim = self._pending_claims.popleft()
             if not claim.done():
                 claim.set_result(worker)
                 return
         self._idle.append((worker, self.context.clock.monotonic()))
-        self._arm()
+        self._schedule_shrink()
 
-    def _arm(self) -> None:
+    def _schedule_shrink(self) -> None:
         """Set a timer for the time when the longest idle worker may be stopped."""
-        if self._armed or not self._idle or self._workers <= self._size.minimum:
+        if self._shrink_scheduled or not self._idle or self._worker_count <= self._size.minimum:
             return
-        self._armed = True
+        self._shrink_scheduled = True
         _, since = self._idle[0]
-        left = since + self._size.idle_seconds - self.context.clock.monotonic()
-        self.context.signal_after(max(MIN_SECONDS, left), Shrink())
+        remaining = since + self._size.idle_seconds - self.context.clock.monotonic()
+        self.context.signal_after(max(MIN_SECONDS, remaining), Shrink())
 
-    async def _shrink(self) -> None:
-        self._armed = False
+    async def _stop_idle_workers(self) -> None:
+        self._shrink_scheduled = False
         now = self.context.clock.monotonic()
         idle_seconds = self._size.idle_seconds
-        while self._idle and self._workers > self._size.minimum and self._idle[0][1] + idle_seconds <= now:
+        while self._idle and self._worker_count > self._size.minimum and self._idle[0][1] + idle_seconds <= now:
             worker, _ = self._idle.pop(0)
-            self._workers -= 1
+            self._worker_count -= 1
             await self.context.stop_child(worker)
-        self._arm()
+        self._schedule_shrink()
 
 
-def _give_up(claim: asyncio.Future[Ref[Any]], waiting: Abandonable) -> None:
+def _abandon_job(claim: asyncio.Future[Ref[Any]], reply_wait: Abandonable) -> None:
     """Cancel a job whose asker has stopped waiting, whether or not the job has a worker yet."""
     claim.cancel()
-    waiting.abandon()
+    reply_wait.abandon()

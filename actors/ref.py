@@ -12,7 +12,7 @@ from actors.call import PLAIN, encode_call
 from actors.codec import Address
 from actors.errors import UNHANDLED, ActorError, AskCycle, AskTimeout, MailboxFull, Refused
 from actors.exit import MISSING, Exit
-from actors.message import Asked, Told
+from actors.message import AskOf, TellOf
 from actors.remoting.errors import UNREADABLE, FrameTooLarge
 
 if TYPE_CHECKING:
@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from actors.codec import Frame
     from actors.runtime import Runtime
 
-_sender = current.actor.get
-_cause = current.cause.get
+_get_current_actor = current.actor.get
+_get_current_cause = current.cause.get
 P = TypeVar("P", contravariant=True)
 R = TypeVar("R")
 
@@ -66,18 +66,20 @@ class Ref(Address, Generic[P]):
         self._cell = cell
         self.path = path
 
-    async def tell(self, message: Told[P], *, urgent: bool = False) -> None:
+    async def tell(self, message: TellOf[P], *, urgent: bool = False) -> None:
         """Enqueue ``message``. Waits only if the mailbox is full and its policy is ``wait``.
 
         Raises ``Unpackable``, ``MailboxFull`` (policy ``fail``), and ``AskCycle`` if waiting would deadlock.
         """
         cell = self._cell
-        if cell is not None and not urgent and _cause() is None:  # the fast path of ``_post``, inlined for speed
+        if (
+            cell is not None and not urgent and _get_current_cause() is None
+        ):  # the fast path of ``_send_tell``, inlined for speed
             box = cell.box
             normal = box.normal
             if len(normal) < box.limit:
                 system = self._system
-                sender = _sender()
+                sender = _get_current_actor()
                 cls: Any = type(message)
                 envelope = None
                 if sender is not None:
@@ -89,58 +91,58 @@ class Ref(Address, Generic[P]):
                     try:
                         normal.append((envelope, PLAIN, system.encode(message)))
                     except Exception as error:
-                        raise system.codec.unpackable(message, error) from error
+                        raise system.codec.build_unpackable_error(message, error) from error
                     if not cell.scheduled:
                         cell.schedule()
                     return
-        taken = self._post(message, urgent, True)
-        if taken is not True and taken is not False:
-            await self._wait_for_room(taken)
+        accepted = self._send_tell(message, urgent, True)
+        if accepted is not True and accepted is not False:
+            await self._wait_for_room(accepted)
 
-    def tell_nowait(self, message: Told[P], *, urgent: bool = False) -> bool:
+    def tell_nowait(self, message: TellOf[P], *, urgent: bool = False) -> bool:
         """Like ``tell``, but never waits. Returns False if the mailbox did not take the message.
 
         It may be called in any thread.
         """
-        return self._post(message, urgent, False) is True
+        return self._send_tell(message, urgent, False) is True
 
     def hand(self, message: Any) -> bool:
         """Like ``tell_nowait``, for a ``Shared`` message whose last field is not copied. Returns False if not taken."""
         cell = self._cell
         if cell is None or cell.closed:
-            cell = self._find()
+            cell = self._resolve_cell()
         sender = current.actor.get()
         system = self._system
         table = system.envelopes if sender is None else sender.envelopes
-        envelope = table.get(type(message)) or self._envelope(message, sender)
+        envelope = table.get(type(message)) or self._get_envelope(message, sender)
         trace = current.current_cause()
         if trace is None and sender is None and system.spans is not None:
             trace = system.spans.current()
-        body = system.codec.part(message)
+        body = system.codec.encode_shared(message)
         frame = (envelope, PLAIN if trace is None else encode_call((0, 0.0, trace)), body)
         if cell is None:
-            cell = self._create()
+            cell = self._create_keyed_cell()
             if cell is None:
                 system.dead_letters.publish(self.path, frame, "missing")
                 return False
         return cell.put(frame, message, False, False, None) is True
 
-    async def ask(self, message: Asked[P, R], timeout: float = DEFAULT_ASK_SECONDS, *, urgent: bool = False) -> R:
+    async def ask(self, message: AskOf[P, R], timeout: float = DEFAULT_ASK_SECONDS, *, urgent: bool = False) -> R:
         """Send ``message`` and wait at most ``timeout`` seconds for the reply.
 
         Raises ``AskTimeout``, ``Refused`` (by the handler), ``Down`` (no such actor, or it ended before replying),
         ``AskCycle``, ``MailboxFull`` and ``Unpackable``.
         """
         system = self._system
-        sender = _sender()
+        sender = _get_current_actor()
         cell = self._cell
         if cell is None or cell.closed:
-            cell = self._find()
-        serial = sender is not None and sender.worker is not None and current.handling(sender)
-        if serial:
-            last = check_cycle(sender, cell)  # type: ignore[arg-type]
+            cell = self._resolve_cell()
+        in_handler = sender is not None and sender.worker is not None and current.is_in_handler(sender)
+        if in_handler:
+            chain_end = check_cycle(sender, cell)  # type: ignore[arg-type]
         cls: Any = type(message)
-        trace = _cause()
+        trace = _get_current_cause()
         if sender is None:
             envelope = system.envelopes.get(cls)
             if trace is None and system.spans is not None:
@@ -150,17 +152,17 @@ class Ref(Address, Generic[P]):
             if trace is None and sender.trace is not None:
                 trace = current.current_cause()
         if envelope is None:
-            envelope = self._envelope(message, sender)
+            envelope = self._get_envelope(message, sender)
         try:
             body = system.encode(message)
         except Exception as error:
-            raise system.codec.unpackable(message, error) from error
+            raise system.codec.build_unpackable_error(message, error) from error
         call = system.asks.open(timeout, trace)
         correlation, header, future, _ = call
         try:
             frame = (envelope, header, body)
             if cell is None:
-                cell = self._create()
+                cell = self._create_keyed_cell()
             idle = False
             if cell is None:
                 system.dead_letters.publish(self.path, frame, "missing")
@@ -169,56 +171,56 @@ class Ref(Address, Generic[P]):
                 idle = cell.scheduled = True
             else:
                 cell.put(frame, message, urgent, True, future)
-            if serial:
+            if in_handler:
                 sender.asking, sender.asked = cell, correlation  # type: ignore[union-attr]
-                if last is not cell:
+                if chain_end is not cell:
                     system.follow(sender, cell)  # type: ignore[arg-type]
             if idle and system.workers.run(cell):  # type: ignore[arg-type]
                 await asyncio.sleep(0)
             status, body = await future
         finally:
             system.asks.close(call)
-            if serial:
+            if in_handler:
                 sender.asking = None  # type: ignore[union-attr]
         if status == 0:
             codec = system.codec
-            decode = codec.replies.get(cls) or codec.reply_decoder(cls)
+            decode = codec.reply_decoders.get(cls) or codec.get_reply_decoder(cls)
             try:
                 reply: R = decode(body)
             except UNREADABLE as error:
-                raise self._misfit(cls, body, error) from None
+                raise self._build_reply_mismatch_error(cls, body, error) from None
             return reply
         if idle:
             await asyncio.sleep(0)  # Let supervisors react first, because the caller may ask again at once.
-        raise self._error(status, body, type(message).__qualname__, timeout)
+        raise self._build_ask_error(status, body, type(message).__qualname__, timeout)
 
-    def _post(self, message: Any, urgent: bool, may_wait: bool) -> asyncio.Future[bool] | bool:
+    def _send_tell(self, message: Any, urgent: bool, may_wait: bool) -> asyncio.Future[bool] | bool:
         cell = self._cell
         if cell is None or cell.closed:
-            cell = self._find()
-        sender = _sender()
+            cell = self._resolve_cell()
+        sender = _get_current_actor()
         system = self._system
         if sender is None:
             if get_ident() != system.thread:
-                return self._post_from_thread(message, urgent, may_wait)
+                return self._send_tell_from_thread(message, urgent, may_wait)
             envelope = system.envelopes.get(type(message))
-            trace = _cause()
+            trace = _get_current_cause()
             if trace is None and system.spans is not None:
                 trace = system.spans.current()
         else:
             envelope = sender.envelopes.get(type(message))
-            trace = _cause()
+            trace = _get_current_cause()
             if trace is None and sender.trace is not None:
                 trace = current.current_cause()
         if envelope is None:
-            envelope = self._envelope(message, sender)
+            envelope = self._get_envelope(message, sender)
         try:
             body = system.encode(message)
         except Exception as error:
-            raise system.codec.unpackable(message, error) from error
+            raise system.codec.build_unpackable_error(message, error) from error
         frame = (envelope, PLAIN if trace is None else encode_call((0, 0.0, trace)), body)
         if cell is None:
-            cell = self._create()
+            cell = self._create_keyed_cell()
             if cell is None:
                 system.dead_letters.publish(self.path, frame, "missing")
                 return False
@@ -231,21 +233,21 @@ class Ref(Address, Generic[P]):
             return True
         return cell.put_checked(frame, message, urgent, may_wait, None)
 
-    def _post_from_thread(self, message: Any, urgent: bool, may_wait: bool) -> asyncio.Future[bool] | bool:
-        """``_post`` in another thread than the system's: hand the message to the system's event loop.
+    def _send_tell_from_thread(self, message: Any, urgent: bool, may_wait: bool) -> asyncio.Future[bool] | bool:
+        """Send a tell from another thread than the system's: hand the message to the system's event loop.
 
         If the mailbox is full and would refuse the message, the message becomes a dead letter. If the mailbox fills up
         only after this check, the message waits for room.
         """
         system = self._system
         if may_wait:
-            told: Any = asyncio.run_coroutine_threadsafe(self.tell(message, urgent=urgent), system.loop)
-            return asyncio.wrap_future(told)
+            future: Any = asyncio.run_coroutine_threadsafe(self.tell(message, urgent=urgent), system.loop)
+            return asyncio.wrap_future(future)
         trace = current.cause.get()
         if trace is None and system.spans is not None:
             trace = system.spans.current()
         call = PLAIN if trace is None else encode_call((0, 0.0, trace))
-        frame = (self._envelope(message, None), call, system.codec.encode(message))
+        frame = (self._get_envelope(message, None), call, system.codec.encode(message))
         box = None if self._cell is None else self._cell.box
         full = box is not None and box.refuses(urgent)
         try:
@@ -262,7 +264,7 @@ class Ref(Address, Generic[P]):
 
         Returns True, False if it became a dead letter, or a future that is done when there is room for it.
         """
-        cell = self._find() or self._create()
+        cell = self._resolve_cell() or self._create_keyed_cell()
         if cell is None:
             self._system.dead_letters.publish(self.path, frame, "missing")
             return False
@@ -276,7 +278,7 @@ class Ref(Address, Generic[P]):
 
     def check_cycle(self, sender: Cell) -> None:
         """Raise ``AskCycle`` if a handler of ``sender`` would deadlock by waiting for this actor."""
-        check_cycle(sender, self._find())
+        check_cycle(sender, self._resolve_cell())
 
     @property
     def node(self) -> str:
@@ -290,7 +292,7 @@ class Ref(Address, Generic[P]):
 
     def watch(self, watcher: Watcher) -> None:
         """Notify ``watcher`` once when the current instance ends, or immediately if there is none."""
-        cell = self._find()
+        cell = self._resolve_cell()
         if cell is None:
             watcher.hear(Down(self, MISSING))
         else:
@@ -308,7 +310,7 @@ class Ref(Address, Generic[P]):
 
         The reason is "missing" if there is no such actor, and "disconnected" if the connection to its node is lost.
         """
-        end = _End(self._system.loop.create_future())
+        end = _FinalExitWatcher(self._system.loop.create_future())
         self.watch(end)
         try:
             return await end.exit
@@ -317,12 +319,12 @@ class Ref(Address, Generic[P]):
 
     def unwatch(self, watcher: Watcher) -> None:
         """Cancel ``watch``."""
-        cell = self._find()
+        cell = self._resolve_cell()
         if cell is not None and cell.watchers is not None:
             cell.watchers.pop(watcher, None)
 
-    def _error(self, status: int, body: bytes, message: str, seconds: float) -> Exception:
-        """The exception to raise for the answer to an ask with a ``status`` other than OK."""
+    def _build_ask_error(self, status: int, body: bytes, message: str, seconds: float) -> Exception:
+        """The exception to raise for the reply to an ask with a ``status`` other than OK."""
         if status == TIMEOUT:
             return AskTimeout(self.path, message, seconds)
         value: Any = self._system.codec.decode_value(body)
@@ -336,7 +338,7 @@ class Ref(Address, Generic[P]):
             return FrameTooLarge(*value)
         return Down(Ref(self._system, value[0]), *value[1:])
 
-    def _misfit(self, cls: type, body: bytes, error: Exception) -> Refused:
+    def _build_reply_mismatch_error(self, cls: type, body: bytes, error: Exception) -> Refused:
         """The error to raise for a reply of the wrong type.
 
         A reply of None is reported as unhandled, because a handler without a case for the message returns None.
@@ -351,7 +353,7 @@ class Ref(Address, Generic[P]):
         Raises ``AskCycle`` if the calling handler would deadlock.
         """
         sender = current.actor.get()
-        if sender is None or not current.handling(sender):
+        if sender is None or not current.is_in_handler(sender):
             return await room
         try:
             self.check_cycle(sender)
@@ -362,7 +364,7 @@ class Ref(Address, Generic[P]):
             if not room.done():
                 room.cancel()
 
-    def _find(self) -> Cell | None:
+    def _resolve_cell(self) -> Cell | None:
         cell = self._cell
         if cell is None or cell.closed:
             cell = self._system.cells.get(self.path)
@@ -371,19 +373,19 @@ class Ref(Address, Generic[P]):
             self._cell = cell
         return cell
 
-    def _create(self) -> Cell | None:
+    def _create_keyed_cell(self) -> Cell | None:
         """The actor of a key, which is created by its first message."""
         self._cell = self._system.create(self.path)
         return self._cell
 
-    def _envelope(self, message: Any, sender: Cell | None) -> bytes:
+    def _get_envelope(self, message: Any, sender: Cell | None) -> bytes:
         table = self._system.envelopes if sender is None else sender.envelopes
         cls = type(message)
         envelope = table.get(cls)
         if envelope is None:
             if sender is not None and not table:
                 table = sender.envelopes = {}
-            envelope = table[cls] = self._system.codec.envelope(cls, None if sender is None else sender.path)
+            envelope = table[cls] = self._system.codec.encode_envelope(cls, None if sender is None else sender.path)
         return envelope
 
     def __eq__(self, other: object) -> bool:
@@ -411,7 +413,7 @@ def key_of_name(name: str) -> str:
     return name.replace("%2F", "/").replace("%25", "%")
 
 
-class _End:
+class _FinalExitWatcher:
     """Watches an actor until it ends for good."""
 
     def __init__(self, exit_: asyncio.Future[Exit]) -> None:
@@ -430,10 +432,10 @@ def check_cycle(sender: Cell, target: Cell | Ref[Any] | None) -> Cell | Ref[Any]
     Raises ``AskCycle`` if the chain includes ``sender``.
     """
     paths = [sender.path]
-    last, waits = None, target
-    while waits is not None:
-        paths.append(waits.path)
-        if waits is sender:
+    last, waiter = None, target
+    while waiter is not None:
+        paths.append(waiter.path)
+        if waiter is sender:
             raise AskCycle(paths)
-        last, waits = waits, waits.asking
+        last, waiter = waiter, waiter.asking
     return last

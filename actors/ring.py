@@ -12,40 +12,40 @@ from hashlib import blake2b
 
 POINTS = 64
 """Points per name on the ring: with ten names the busiest gets about a quarter more keys than its share."""
-REMEMBERED_NAMES = 4096
+MAX_CACHED_NAMES = 4096
 """The maximum number of names whose points on the hash ring are cached."""
 
 Key = str | bytes | int
 
 
-class Ring:
+class HashRing:
     """An immutable hash ring of the given names."""
 
     __slots__ = ("_names", "_points")
 
     def __init__(self, names: Iterable[str]) -> None:
-        places = sorted((point, name) for name in names for point in _places(name))
-        self._points = [point for point, _ in places]
-        self._names = [name for _, name in places]
+        points = sorted((point, name) for name in names for point in _compute_points(name))
+        self._points = [point for point, _ in points]
+        self._names = [name for _, name in points]
 
     def find(self, key: Key) -> str:
         """The name responsible for ``key``. Raises ``LookupError`` if the ring has no names."""
         if not self._names:
             raise LookupError("expected at least one name on the ring, found none")
-        index = bisect_left(self._points, _hash(_as_bytes(key)))
+        index = bisect_left(self._points, _hash_to_point(_encode_key(key)))
         return self._names[index % len(self._names)]
 
 
-def _as_bytes(key: Key) -> bytes:
+def _encode_key(key: Key) -> bytes:
     if isinstance(key, bytes):
         return key
     return key.encode() if isinstance(key, str) else b"%d" % key
 
 
-def _hash(data: bytes) -> int:
+def _hash_to_point(data: bytes) -> int:
     return int.from_bytes(blake2b(data, digest_size=8).digest(), "big")
 
 
-@lru_cache(REMEMBERED_NAMES)
-def _places(name: str) -> tuple[int, ...]:
-    return tuple(_hash(b"%d/%s" % (number, name.encode())) for number in range(POINTS))
+@lru_cache(MAX_CACHED_NAMES)
+def _compute_points(name: str) -> tuple[int, ...]:
+    return tuple(_hash_to_point(b"%d/%s" % (number, name.encode())) for number in range(POINTS))

@@ -9,10 +9,10 @@ from actors.actor import Actor
 from actors.errors import Refused
 from actors.message import Message
 from actors.ref import Ref
-from actors.ring import Key, Ring
+from actors.ring import HashRing, Key
 
 NO_MEMBERS = "no members"
-"""The code of the refusal when the group is empty."""
+"""The code of the ``Refused`` error when the group is empty."""
 
 
 class Choice(Protocol):
@@ -42,13 +42,13 @@ class ConsistentHash:
     def __init__(self, key: Callable[[Any], Key]) -> None:
         self._key = key
         self._paths: list[str] = []
-        self._ring = Ring(())
+        self._ring = HashRing(())
 
     def choose(self, members: Sequence[Ref[Any]], message: Message) -> Ref[Any]:
         """The member responsible for the message's key on the hash ring."""
         paths = [f"{ref.node}/{ref.path}" for ref in members]
         if paths != self._paths:
-            self._paths, self._ring = paths, Ring(paths)
+            self._paths, self._ring = paths, HashRing(paths)
         return members[paths.index(self._ring.find(self._key(message)))]
 
 

@@ -14,10 +14,10 @@ from threading import get_ident
 from typing import TYPE_CHECKING, Any, Protocol
 
 from actors import current
-from actors.asks import DOWN, OK, REFUSED, TOO_LARGE, Asks
+from actors.asks import DOWN, OK, REFUSED, TOO_LARGE, PendingAsks
 from actors.call import PLAIN, read_call
 from actors.clock import Clock, LoopClock
-from actors.codec import Codec, Frame, Header, Route, TurnCame, Unaccepted
+from actors.codec import Codec, Frame, Header, MessageNotAccepted, Route, TurnReached
 from actors.dead_letters import DeadLetters
 from actors.errors import UNHANDLED, Refused
 from actors.exit import Exit
@@ -76,24 +76,24 @@ class Runtime(ABC):
         self.envelopes: dict[type[Message], bytes] = {}
         self.spawned = self.restarts = self.crashes = 0
         self.context = contextvars.Context()
-        self._ended: dict[str, list[Any]] = {}  # the counts of dead actors by kind
+        self._ended_totals: dict[str, list[Any]] = {}  # the counts of dead actors by kind
         self._tasks: dict[asyncio.Task[Any], None] = {}
         self._running = False
 
-    def _open(self, clock: Clock | None) -> None:
+    def _create_services(self, clock: Clock | None) -> None:
         """Create the services in the running event loop."""
         self.loop = asyncio.get_running_loop()
         self.thread = get_ident()
         self.clock: Clock = clock or LoopClock(self.loop)
         self.context = contextvars.copy_context()
         self.context.run(current.actor.set, None)
-        self._machine = random.Random()  # All actors share this generator: one per actor would take 2.5 KB each.
-        self._sources: dict[str, int] = {}  # random sources created per path, in seeded systems only
+        self._shared_random = random.Random()  # All actors share this generator: one per actor would take 2.5 KB each.
+        self._random_source_counts: dict[str, int] = {}  # random sources created per path, in seeded systems only
         self.random = self.random_for("")
         self.codec = Codec(self.ref)
         self.encode = self.codec.encode_raw  # saves an attribute lookup each time a ``Ref`` sends a message
-        self.asks = Asks(self.clock, self.loop)
-        self.dead_letters = DeadLetters(self.codec, self.asks, self.clock, self._capacity_of)
+        self.asks = PendingAsks(self.clock, self.loop)
+        self.dead_letters = DeadLetters(self.codec, self.asks, self.clock, self._get_mailbox_capacity)
 
     @property
     def running(self) -> bool:
@@ -131,11 +131,11 @@ class Runtime(ABC):
         """Called when an actor without a parent has exceeded its restart limit."""
 
     @abstractmethod
-    def _close(self) -> None:
+    def _mark_closed(self) -> None:
         """Called when the system begins to stop its actors."""
 
     @abstractmethod
-    def _stopping(self, cell: Cell) -> None:
+    def _on_actor_stopping(self, cell: Cell) -> None:
         """Called when the actor of ``cell`` begins to stop."""
 
     @abstractmethod
@@ -152,7 +152,7 @@ class Runtime(ABC):
         """Free the path of a dead actor."""
         if self.cells.get(cell.path) is cell:
             del self.cells[cell.path]
-            add_counts(self._ended, cell)
+            add_counts(self._ended_totals, cell)
 
     def random_for(self, path: str) -> random.Random:
         """A random source for the actor at ``path``.
@@ -161,19 +161,19 @@ class Runtime(ABC):
         successor must not clash with those of its predecessor.
         """
         if self.seed is None:
-            return self._machine
-        before = self._sources.get(path, 0)
-        self._sources[path] = before + 1
-        return random.Random(f"{self.seed}/{path}#{before}" if before else f"{self.seed}/{path}")
+            return self._shared_random
+        earlier_count = self._random_source_counts.get(path, 0)
+        self._random_source_counts[path] = earlier_count + 1
+        return random.Random(f"{self.seed}/{path}#{earlier_count}" if earlier_count else f"{self.seed}/{path}")
 
     def create_task(self, coroutine: Coroutine[Any, Any, Any], name: str) -> asyncio.Task[Any]:
         """Start a task of the library itself, in a context without a current actor. It is kept until it ends."""
         task = self.loop.create_task(coroutine, name=name, context=self.context.copy())
         self._tasks[task] = None
-        task.add_done_callback(self._task_ended)
+        task.add_done_callback(self._on_task_done)
         return task
 
-    def _task_ended(self, task: asyncio.Task[Any]) -> None:
+    def _on_task_done(self, task: asyncio.Task[Any]) -> None:
         del self._tasks[task]
         if not task.cancelled() and task.exception() is not None:
             log.critical("a task of the actor library crashed", task=task.get_name(), exc_info=task.exception())
@@ -181,7 +181,7 @@ class Runtime(ABC):
     def observe(self, path: str, frame: Frame) -> None:
         """Call the ``System(tap=...)`` observer with a frame that is put into the mailbox at ``path``."""
         assert self.tap is not None, "only called with a tap"
-        self.tap(self.codec.header(path, frame), frame)
+        self.tap(self.codec.decode_header(path, frame), frame)
 
     def refuse(self, correlation: int, refusal: Refused) -> None:
         """Answer an ask with ``Refused``."""
@@ -200,7 +200,7 @@ class Runtime(ABC):
         """Handle a frame that exceeds the limit of a connection."""
         correlation, _, _ = read_call(frame[1])
         if correlation:
-            message = find_class_name(self.codec.route(frame[0]).type_name)
+            message = find_class_name(self.codec.resolve_route(frame[0]).type_name)
             self.asks.answer(correlation, TOO_LARGE, self.codec.encode_value((message, size, limit)))
         self.dead_letters.publish(path, frame, "too large")
 
@@ -210,20 +210,20 @@ class Runtime(ABC):
         A ``Turn`` also arrives here, because its decoder raises; it gets a normal reply.
         """
         correlation, _, _ = read_call(frame[1])
-        if isinstance(error, TurnCame):
+        if isinstance(error, TurnReached):
             self.asks.answer(correlation, OK, PLAIN)
             return
-        if isinstance(error, Unaccepted):
+        if isinstance(error, MessageNotAccepted):
             if correlation:
                 self.refuse(correlation, Refused(UNHANDLED, f"{cell.path} has no case for {route.type_name}"))
             self.dead_letters.publish(cell.path, frame, UNHANDLED)
             return
-        known = route.decode is not None
+        is_known_type = route.decode is not None
         if correlation:
-            why = str(error) if known else f"the type {route.type_name} is not known here"
-            self.refuse(correlation, Refused("undecodable", why))
-        self.dead_letters.publish(cell.path, frame, "undecodable" if known else "unknown type")
+            reason = str(error) if is_known_type else f"the type {route.type_name} is not known here"
+            self.refuse(correlation, Refused("undecodable", reason))
+        self.dead_letters.publish(cell.path, frame, "undecodable" if is_known_type else "unknown type")
 
-    def _capacity_of(self, path: str) -> int:
+    def _get_mailbox_capacity(self, path: str) -> int:
         cell = self.cells.get(path)
         return cell.box.capacity if cell is not None else 0

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     from actors.cell import Cell
     from actors.remoting.remoting import Remoting
-    from actors.signals import Signals
+    from actors.signals import SignalHandler
     from actors.worker import Workers
 
 
@@ -30,19 +30,19 @@ class Shutdown:
         self._seconds = seconds
         self._draining: asyncio.Task[bool] | None = None
         self._done: asyncio.Future[None] | None = None  # None until the stop begins
-        self._signals: Signals | None = None
+        self._signals: SignalHandler | None = None
 
     async def until_signal(self) -> signal.Signals | None:
         """Wait for the first SIGTERM or SIGINT, or until the system has stopped."""
-        from actors.signals import Signals  # needed only here
+        from actors.signals import SignalHandler  # needed only here
 
         if self._signals is None:
             if self._done is not None and self._done.done():
                 return None
-            self._signals = Signals(self._system.loop, lambda: self._draining and self._draining.cancel())
+            self._signals = SignalHandler(self._system.loop, lambda: self._draining and self._draining.cancel())
         return await asyncio.shield(self._signals.first)
 
-    async def until_done(self) -> None:
+    async def wait_until_done(self) -> None:
         """Wait for a stop that has begun."""
         if self._done is not None and not self._done.done():
             await asyncio.shield(self._done)
@@ -65,16 +65,16 @@ class Shutdown:
         try:
             try:
                 if drain_seconds > 0:
-                    await self._drain(drain_seconds)
+                    await self._drain_actors(drain_seconds)
             finally:
-                await self._stop()
+                await self._stop_system()
         finally:
             done.set_result(None)
             signals, self._signals = self._signals, None
             if signals is not None:
                 signals.close()
 
-    async def _drain(self, seconds: float) -> None:
+    async def _drain_actors(self, seconds: float) -> None:
         draining = self._draining = self._system.create_task(
             drain(self._root, seconds, self._remoting.sending), "drain"
         )
@@ -85,22 +85,22 @@ class Shutdown:
         if draining.cancelled() or not draining.result():
             log.warning("the system stops before its actors have finished", system=self._system.name)
 
-    async def _stop(self) -> None:
+    async def _stop_system(self) -> None:
         system, seconds = self._system, self._seconds
-        system._close()
+        system._mark_closed()
         stopping = system.create_task(lifecycle.stop(self._root), "stop the system")
-        if not await lifecycle.settled(system.clock, seconds, [stopping]):
+        if not await lifecycle.wait_until_done(system.clock, seconds, [stopping]):
             log.error("the system did not stop in time", system=system.name, after_seconds=seconds)
         if system.journal is not None:
             closing = system.create_task(system.journal.close(), "close the store")
-            if not await lifecycle.settled(system.clock, seconds, [closing]):
+            if not await lifecycle.wait_until_done(system.clock, seconds, [closing]):
                 log.error("the store did not close in time", system=system.name, after_seconds=seconds)
         for task in list(system._tasks):
             task.cancel()
         await self._workers.stop()
         await asyncio.gather(*system._tasks, return_exceptions=True)
         if not self._root.is_dead():
-            await lifecycle.settled(system.clock, lifecycle.CANCEL_GRACE_SECONDS, lifecycle.abort(self._root))
+            await lifecycle.wait_until_done(system.clock, lifecycle.CANCEL_GRACE_SECONDS, lifecycle.abort(self._root))
         await self._remoting.stop()
         # Answer pending asks now, because their timeout timers stop with the system.
         for correlation in list(system.asks.waiting):

@@ -9,26 +9,26 @@ from collections.abc import Callable
 SIGNALS = (signal.SIGTERM, signal.SIGINT)
 
 
-class Signals:
+class SignalHandler:
     """Handles the signals from its creation until ``close``. Only the main thread can create it."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, again: Callable[[], object]) -> None:
+    def __init__(self, loop: asyncio.AbstractEventLoop, on_repeat: Callable[[], object]) -> None:
         self._loop = loop
-        self._again = again
-        self._before = {number: signal.getsignal(number) for number in SIGNALS}
+        self._on_repeat = on_repeat
+        self._previous_handlers = {number: signal.getsignal(number) for number in SIGNALS}
         self.first: asyncio.Future[signal.Signals | None] = loop.create_future()
         for number in SIGNALS:
-            loop.add_signal_handler(number, self._received, number)
+            loop.add_signal_handler(number, self._on_signal, number)
 
-    def _received(self, number: signal.Signals) -> None:
+    def _on_signal(self, number: signal.Signals) -> None:
         if self.first.done():
-            self._again()
+            self._on_repeat()
         else:
             self.first.set_result(number)
 
     def close(self) -> None:
         """Restore the earlier handlers."""
-        for number, handler in self._before.items():
+        for number, handler in self._previous_handlers.items():
             self._loop.remove_signal_handler(number)
             if handler is not None:
                 signal.signal(number, handler)

@@ -45,7 +45,7 @@ class OpenTelemetrySpans:
         """The trace of the current span, or None."""
         if not self._trace.get_current_span().get_span_context().is_valid:
             return None
-        traceparent = self._traceparent()
+        traceparent = self._get_current_traceparent()
         return Trace(traceparent.split("-")[1], traceparent=traceparent) if traceparent else None
 
     @contextmanager
@@ -59,9 +59,9 @@ class OpenTelemetrySpans:
         kind = self._trace.SpanKind.CONSUMER
         name = f"{path} {message.rpartition('.')[2]}"
         with self._tracer.start_as_current_span(name, parent, kind=kind, attributes=attributes):
-            yield msgspec.structs.replace(trace, traceparent=self._traceparent() or trace.traceparent)
+            yield msgspec.structs.replace(trace, traceparent=self._get_current_traceparent() or trace.traceparent)
 
-    def _traceparent(self) -> str:
+    def _get_current_traceparent(self) -> str:
         carrier: dict[str, str] = {}
         self._propagator.inject(carrier)
         return carrier.get("traceparent", "")

@@ -61,7 +61,7 @@ class Stream:
         # the queued messages in order, by their overflow policy's key
         self._queue: OrderedDict[Any, tuple[Message, Trace | None]] = OrderedDict()
         self._waiting: deque[tuple[Message, Trace | None, asyncio.Future[bool]]] = deque()
-        self._pump: asyncio.Task[None] | None = None
+        self._sender_task: asyncio.Task[None] | None = None
         self._outstanding = self._sent = self._dropped = 0
         self.ended: Down | None = None
         self.change(credit, capacity, overflow)
@@ -81,7 +81,7 @@ class Stream:
             return
         if self.ended is None and self._overflow.policy is Policy.FAIL:
             raise MailboxFull(self.to.path, self._capacity)
-        if self.ended is not None or not await self._room_for(message):
+        if self.ended is not None or not await self._wait_for_room(message):
             assert self.ended is not None, "only the end turns a waiting message away"
             raise self.ended
 
@@ -93,7 +93,7 @@ class Stream:
         if self.ended is not None:
             return False
         self._cell.system.codec.encode(message)  # Raises ``Unpackable`` here instead of in the sending task.
-        key = self._key(message)
+        key = self._get_queue_key(message)
         if key in self._queue:
             self._dropped += 1
         elif self._waiting or len(self._queue) >= self._capacity:
@@ -104,54 +104,54 @@ class Stream:
             if policy is Policy.DROP_NEWEST:
                 return True
             self._queue.popitem(last=False)
-        self._put(key, message, current.current_cause())
+        self._enqueue_message(key, message, current.current_cause())
         return True
 
     async def drained(self) -> None:
         """Wait until all queued messages are handled or lost."""
-        while self._pump is not None:
-            await asyncio.wait([self._pump])
+        while self._sender_task is not None:
+            await asyncio.wait([self._sender_task])
 
     def close(self) -> None:
         """End the stream: drop the queued messages. Those already sent are still handled."""
-        if self._pump is not None:
-            self._pump.cancel()
-        self._end(Down(self.to, CLOSED))
+        if self._sender_task is not None:
+            self._sender_task.cancel()
+        self._mark_ended(Down(self.to, CLOSED))
 
     def change(self, credit: int, capacity: int, overflow: Overflow) -> None:
         """Change credit, capacity and policy for future messages."""
         if credit < 1 or capacity < 1:
             raise ValueError(f"expected credit and capacity of at least 1, found {credit} and {capacity}")
         self._credit, self._capacity, self._overflow = credit, capacity, overflow
-        self._admit()
+        self._admit_waiting_senders()
 
     def statistics(self) -> StreamStatistics:
         """Current statistics of the stream."""
         return StreamStatistics(len(self._queue), self._outstanding, self._sent, self._dropped)
 
-    def _key(self, message: Message) -> Any:
+    def _get_queue_key(self, message: Message) -> Any:
         if self._overflow.policy is Policy.KEEP_LATEST:
             assert self._overflow.key is not None, "keep_latest has a key"
             return self._overflow.key(message)
         return object()
 
-    def _put(self, key: Any, message: Message, trace: Trace | None) -> None:
+    def _enqueue_message(self, key: Any, message: Message, trace: Trace | None) -> None:
         self._queue[key] = message, trace
-        if self._pump is None:
-            self._pump = start_background(self._cell, self._send_all(), f"stream to {self.to.path}", sends=True)
+        if self._sender_task is None:
+            self._sender_task = start_background(self._cell, self._send_all(), f"stream to {self.to.path}", sends=True)
 
-    async def _room_for(self, message: Message) -> bool:
+    async def _wait_for_room(self, message: Message) -> bool:
         """Wait for room in order of arrival. A handler that waits here waits for the consumer, which may deadlock."""
         room: asyncio.Future[bool] = self._cell.system.loop.create_future()
         self._waiting.append((message, current.current_cause(), room))
         return await self.to._wait_for_room(room)
 
-    def _admit(self) -> None:
+    def _admit_waiting_senders(self) -> None:
         """Queue the messages of waiting senders, in order, while there is room. Skips senders that gave up."""
         while self._waiting and (len(self._queue) < self._capacity or self._waiting[0][2].done()):
             message, trace, room = self._waiting.popleft()
             if not room.done():
-                self._put(object(), message, trace)
+                self._enqueue_message(object(), message, trace)
                 room.set_result(True)
 
     async def _send_all(self) -> None:
@@ -159,12 +159,12 @@ class Stream:
             while self._queue:
                 await self._send_burst()
         finally:
-            self._pump = None
+            self._sender_task = None
             self._outstanding = 0
 
     async def _send_burst(self) -> None:
         burst = [self._queue.popitem(last=False)[1] for _ in range(min(self._credit, len(self._queue)))]
-        self._admit()
+        self._admit_waiting_senders()
         self._outstanding = len(burst)
         self._sent += len(burst)
         last, cause = burst.pop()
@@ -175,27 +175,27 @@ class Stream:
             except MailboxFull:
                 self._dropped += 1
             except FrameTooLarge as error:
-                self._too_large(message, error)
+                self._drop_oversized_message(message, error)
         current.set_cause(cause)
         try:
             await self.to.ask(cast("Ask[Any]", last), HANDLING_SECONDS)
         except Down as down:
             if down.reason == MISSING:
-                self._end(down)
+                self._mark_ended(down)
         except FrameTooLarge as error:
-            self._too_large(last, error)
+            self._drop_oversized_message(last, error)
         except (AskTimeout, MailboxFull, Refused):
             pass  # The message was not, or not completely, handled; the credit returns nevertheless.
         self._outstanding = 0
 
-    def _too_large(self, message: Message, error: FrameTooLarge) -> None:
+    def _drop_oversized_message(self, message: Message, error: FrameTooLarge) -> None:
         """Drop and report a message that is too large. Its ``push`` has returned, so no caller can get the error."""
         system = self._cell.system
         self._dropped += 1
-        frame = (system.codec.envelope(type(message), self._cell.path), PLAIN, system.codec.encode(message))
+        frame = (system.codec.encode_envelope(type(message), self._cell.path), PLAIN, system.codec.encode(message))
         system.too_large(self.to.path, frame, error.size, error.limit)
 
-    def _end(self, down: Down) -> None:
+    def _mark_ended(self, down: Down) -> None:
         self.ended = self.ended or down
         self._queue.clear()
         waiting, self._waiting = self._waiting, deque()

@@ -22,7 +22,7 @@ else:
 Args = TypeVarTuple("Args")
 
 
-class Takes(Protocol[M]):
+class Receives(Protocol[M]):
     """For type checkers: an actor whose ``receive`` takes the messages ``M``."""
 
     def receive(self, message: M, /) -> Awaitable[Any]: ...
@@ -85,7 +85,7 @@ class Intensity(msgspec.Struct, frozen=True):
 
     def exceeded(self, history: Sequence[float], now: float) -> bool:
         """Whether one more restart at ``now`` exceeds the limit, given the times of earlier restarts."""
-        return sum(1 for moment in history if now - moment < self.within) >= self.restarts
+        return sum(1 for timestamp in history if now - timestamp < self.within) >= self.restarts
 
 
 class ChildOptions(TypedDict, total=False):
@@ -157,7 +157,7 @@ class Keyed(msgspec.Struct, Generic[M], frozen=True):
     actor.
     """
 
-    actor: Callable[[str], Takes[M]] | ChildSpec[M]
+    actor: Callable[[str], Receives[M]] | ChildSpec[M]
     idle_seconds: float | None = 300.0
     """The time after which an idle actor is stopped; None keeps the actors."""
     intensity: Intensity = Intensity()
@@ -169,11 +169,13 @@ if TYPE_CHECKING:
 
 
 @overload
-def child(factory: Callable[[*Args], Takes[M]], *args: *Args, **options: Unpack[ChildOptions]) -> ChildSpec[M]: ...
+def child(factory: Callable[[*Args], Receives[M]], *args: *Args, **options: Unpack[ChildOptions]) -> ChildSpec[M]: ...
 @overload
 def child(factory: Keyed[M] | Tree, **options: Unpack[ChildOptions]) -> ChildSpec[M]: ...
 @overload  # This overload is for the actors of a ``Keyed``, which passes the key as the first argument.
-def child(factory: Callable[[str, *Args], Takes[M]], *args: *Args, **options: Unpack[ChildOptions]) -> ChildSpec[M]: ...
+def child(
+    factory: Callable[[str, *Args], Receives[M]], *args: *Args, **options: Unpack[ChildOptions]
+) -> ChildSpec[M]: ...
 def child(  # type: ignore[misc]
     factory: Callable[..., Any] | Supervisor | DynamicSupervisor | Keyed,
     *args: Any,
@@ -188,14 +190,14 @@ def child(  # type: ignore[misc]
     return ChildSpec(factory, args, name, restart, mailbox or Mailbox(), backoff or Backoff(), stop_seconds, later)
 
 
-def restarts_after(restart: Restart, exit_: Exit) -> bool:
+def should_restart_after(restart: Restart, exit_: Exit) -> bool:
     """Whether a child with this restart rule is restarted after an exit that nobody ordered."""
     if restart is permanent:
         return True
     return restart is transient and exit_.abnormal
 
 
-def affected(strategy: Strategy, names: Sequence[str], failed: Sequence[str]) -> list[str]:
+def select_children_to_restart(strategy: Strategy, names: Sequence[str], failed: Sequence[str]) -> list[str]:
     """The children to restart when those in ``failed`` ended, in start order."""
     if strategy is one_for_all:
         return list(names)

@@ -16,7 +16,7 @@ import anyio.to_thread
 
 from actors import current, lifecycle
 from actors.actor import Actor
-from actors.cell import Cell, Children, State
+from actors.cell import Cell, ChildManager, State
 from actors.clock import Clock
 from actors.codec import Frame
 from actors.drain import drain
@@ -24,10 +24,10 @@ from actors.errors import Escalated, NameTaken, StartFailed, SystemClosed
 from actors.exit import CRASHED, KILLED, Exit
 from actors.groups import Groups
 from actors.heap import keep_heap
-from actors.keeper import Keeper
-from actors.keyed import Keyring
+from actors.keeper import RestartManager
+from actors.keyed import KeyedRestartManager
 from actors.names import Names
-from actors.overseer import Root, make
+from actors.overseer import Root, create_instance
 from actors.ref import Ref
 from actors.remoting import chase
 from actors.remoting.dialer import BACKOFF, CONNECT_SECONDS, Dialer, connect
@@ -51,7 +51,7 @@ if TYPE_CHECKING:
     import signal
 
     from actors.durable.store import SharedStore, Store
-    from actors.supervision import Args, ChildOptions, M, Takes, Tree
+    from actors.supervision import Args, ChildOptions, M, Receives, Tree
 
     class Options(ChildOptions, total=False):
         parent: Ref[Any] | None
@@ -118,49 +118,49 @@ class System(Runtime):
         self._intensity = intensity or Intensity()
         self._given_up = given_up
         self._escalated: Escalated | None = None
-        self._block: asyncio.Task[Any] | None = None  # the task that runs the block of ``async with``
-        self._given_spans = spans
-        self._given_clock = clock
+        self._block_task: asyncio.Task[Any] | None = None  # the task that runs the block of ``async with``
+        self._spans_option = spans
+        self._clock_option = clock
         self._drain_seconds = drain_seconds
         self._stop_seconds = stop_seconds
         self._shutdown: Shutdown | None = None
         self._store = store
-        self._plain: dict[type, tuple[ChildSpec, str]] = {}
+        self._default_specs: dict[type, tuple[ChildSpec, str]] = {}
 
     async def __aenter__(self) -> System:
         keep_heap()
-        self._open(self._given_clock)
+        self._create_services(self._clock_option)
         self.asks.withdraw = self.remoting.withdraw
-        self.spans = configured_spans() if self._given_spans == "configured" else self._given_spans
+        self.spans = configured_spans() if self._spans_option == "configured" else self._spans_option
         if self._store is not None:
             await self._open_store(self._store)
         self.workers = Workers(self)
         self._threads = anyio.CapacityLimiter(MAX_THREADS)
         self.root = Cell(self, None, "", "", ChildSpec(Root))
         await lifecycle.start(self.root)
-        Keeper(self.root, intensity=self._intensity)
+        RestartManager(self.root, intensity=self._intensity)
         self._shutdown = Shutdown(self.root, self.workers, self.remoting, self._stop_seconds)
         self._running = self.dead_letters.logging = True
         if self.claims is not None:
             self.claims.start()
         RUNNING.add(self)
-        self._block = asyncio.current_task()
+        self._block_task = asyncio.current_task()
         return self
 
     async def __aexit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+        self, error_type: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        block, self._block = self._block, None
+        block_task, self._block_task = self._block_task, None
         if self._escalated is None:
-            await self._leave()
+            await self._stop_and_wait()
             return
         if not isinstance(error, asyncio.CancelledError):
             with contextlib.suppress(asyncio.CancelledError):
                 # The ``async with`` block ended before its cancellation arrived, so absorb the cancellation here.
                 await asyncio.sleep(0.0)
-        others = block is not None and block is asyncio.current_task() and block.uncancel()
-        await self._leave()
-        if error is None or (isinstance(error, asyncio.CancelledError) and not others):
+        other_cancellations = block_task is not None and block_task is asyncio.current_task() and block_task.uncancel()
+        await self._stop_and_wait()
+        if error is None or (isinstance(error, asyncio.CancelledError) and not other_cancellations):
             raise self._escalated from None
 
     async def until_signal(self) -> signal.Signals | None:
@@ -180,12 +180,12 @@ class System(Runtime):
         if self._shutdown is not None:
             await self._shutdown.run(self._drain_seconds if drain_seconds is None else drain_seconds)
 
-    async def _leave(self) -> None:
+    async def _stop_and_wait(self) -> None:
         await self.stop()
         if self._shutdown is not None:
-            await self._shutdown.until_done()  # Another task may have begun the stop.
+            await self._shutdown.wait_until_done()  # Another task may have begun the stop.
 
-    def _close(self) -> None:
+    def _mark_closed(self) -> None:
         RUNNING.discard(self)
         self._running = self.dead_letters.logging = False
 
@@ -248,14 +248,14 @@ class System(Runtime):
     # Actors
 
     @overload
-    async def spawn(self, what: Callable[[*Args], Takes[M]], *args: *Args, **options: Unpack[Options]) -> Ref[M]: ...
+    async def spawn(self, what: Callable[[*Args], Receives[M]], *args: *Args, **options: Unpack[Options]) -> Ref[M]: ...
     @overload
     async def spawn(self, what: Keyed[M] | Tree, **options: Unpack[Options]) -> Ref[M]: ...
     @overload
     async def spawn(self, what: ChildSpec[M], *, name: str | None = None, parent: Ref[Any] | None = None) -> Ref[M]: ...
     @overload
     async def spawn(
-        self, what: Callable[..., Takes[M]] | str, *args: Any, node: str | None, **options: Unpack[Options]
+        self, what: Callable[..., Receives[M]] | str, *args: Any, node: str | None, **options: Unpack[Options]
     ) -> Ref[M]: ...
     async def spawn(  # type: ignore[misc]
         self,
@@ -272,7 +272,7 @@ class System(Runtime):
 
         Type checkers compare ``args`` with the constructor, and give the ref the messages that ``receive`` takes.
         """
-        cell = self.root if parent is None else self._parent(parent)
+        cell = self.root if parent is None else self._require_parent_cell(parent)
         return await self.spawn_under(cell, what, args, name, options)
 
     async def spawn_under(
@@ -285,41 +285,41 @@ class System(Runtime):
             raise SystemClosed(self.name)
         kind = ""
         if not (options or args) and isinstance(what, type):
-            spec, kind = self._plain.get(what) or self._plain_spec(what)
+            spec, kind = self._default_specs.get(what) or self._build_default_spec(what)
         elif isinstance(what, ChildSpec):
             spec, name = what, name or what.name
         else:
             spec = child(what, *args, **options)
-        keeper = parent.keeper or Keeper(parent)
+        restart_manager = parent.keeper or RestartManager(parent)
         if not name:
-            name = _free_name(keeper, kind or spec.kind().lower())
+            name = _generate_child_name(restart_manager, kind or spec.kind().lower())
         if "/" in name:
             raise ValueError(f"expected the name of an actor: not empty and without a slash, found {name!r}")
-        if name in keeper.children:
+        if name in restart_manager.children:
             raise NameTaken(name)
         path = f"{parent.path}/{name}" if parent.path else name
         cell = Cell(self, parent, name, path, spec)
-        self.cells[path] = keeper.children[name] = cell
+        self.cells[path] = restart_manager.children[name] = cell
         self.spawned += 1
-        waits = current.handling(parent)
-        if waits:
+        parent_waits = current.is_in_handler(parent)
+        if parent_waits:
             parent.asking = cell  # Detects the deadlock of a child that asks its parent in ``start``.
         try:
             await lifecycle.start(cell)
         except BaseException as error:
             cell.order_stop()
-            lifecycle.finish(cell, Exit(CRASHED, str(error)))
+            lifecycle.mark_dead(cell, Exit(CRASHED, str(error)))
             raise
         finally:
-            if waits:
+            if parent_waits:
                 parent.asking = None
         return cell.ref
 
-    def _plain_spec(self, actor: type) -> tuple[ChildSpec, str]:
+    def _build_default_spec(self, actor: type) -> tuple[ChildSpec, str]:
         """The default spec and lower-case name of an actor class, cached to save time and memory for many actors."""
         spec = child(actor)
-        self._plain[actor] = spec, spec.kind().lower()
-        return self._plain[actor]
+        self._default_specs[actor] = spec, spec.kind().lower()
+        return self._default_specs[actor]
 
     async def stop_actor(self, ref: Ref[Any], *, drain_seconds: float = 0.0) -> None:
         """End an actor and its children for good. Returns when it is dead, or immediately if there is no such actor.
@@ -351,11 +351,11 @@ class System(Runtime):
         return cell.ref if cell is not None else Ref(self, path)
 
     def follow(self, asker: Cell, target: Cell) -> None:
-        chase.begin(self, self.remoting, self.name, asker.asked, asker.path, target)
+        chase.start_chase(self, self.remoting, self.name, asker.asked, asker.path, target)
 
     def forwarded(self, frame: Frame, by: Cell, to: Ref[Any]) -> None:
         """Record that the asker of ``frame``, if any, now waits for ``to``, to which ``by`` forwarded it."""
-        chase.forwarded(self, self.remoting, frame, by, to)
+        chase.record_forward(self, self.remoting, frame, by, to)
 
     def register(self, name: str, ref: Ref[Any]) -> None:
         """Name the actor at ``ref`` until it ends for good. Raises ``NameTaken``, or ``Down`` if there is no actor."""
@@ -380,7 +380,7 @@ class System(Runtime):
 
     def tree(self) -> Node:
         """A snapshot of the supervision tree."""
-        return _picture(self.root)
+        return _snapshot_tree(self.root)
 
     def statistics(self) -> SystemStatistics:
         """Current statistics of the system."""
@@ -396,7 +396,7 @@ class System(Runtime):
 
     def totals(self) -> dict[str, Totals]:
         """The summed counters of each actor class since the system started, including actors that have ended."""
-        totals = {kind: list(counts) for kind, counts in self._ended.items()}
+        totals = {kind: list(counts) for kind, counts in self._ended_totals.items()}
         for cell in self.cells.values():
             add_counts(totals, cell)
         return {kind: Totals(*counts) for kind, counts in totals.items()}
@@ -408,18 +408,18 @@ class System(Runtime):
 
     async def blocking(self, function: Callable[..., T], *args: Any) -> T:
         """Run ``function(*args)`` in a thread of the system's bounded pool."""
-        work = partial(_outside, current.current_cause(), function, args)
+        work = partial(_call_outside_actor, current.current_cause(), function, args)
         return await anyio.to_thread.run_sync(work, limiter=self._threads, abandon_on_cancel=True)
 
     # The methods that ``Runtime`` declares for lower-level modules
 
     def make(self, cell: Cell) -> Actor:
-        return make(cell)
+        return create_instance(cell)
 
     def create(self, path: str) -> Cell | None:
-        above, _, name = path.rpartition("/")
-        parent = self.cells.get(above)
-        if parent is None or not name or not isinstance(parent.keeper, Keyring):
+        parent_path, _, name = path.rpartition("/")
+        parent = self.cells.get(parent_path)
+        if parent is None or not name or not isinstance(parent.keeper, KeyedRestartManager):
             return None
         return parent.keeper.create(name)
 
@@ -428,45 +428,45 @@ class System(Runtime):
         holder = await self.claims.claim(cell)
         if holder.node == self.name:
             return spec
-        from actors.remoting.elsewhere import reach, stand_in  # needed only here
+        from actors.remoting.elsewhere import build_proxy_spec, connect_to_holder  # needed only here
 
-        await reach(self.remoting, holder)
-        return stand_in(spec, holder.node)
+        await connect_to_holder(self.remoting, holder)
+        return build_proxy_spec(spec, holder.node)
 
     def gave_up(self, cell: Cell, exit_: Exit) -> None:
         watched = any(watcher is not self.names for watcher in cell.watchers or ())
         if self._given_up is not None:
             self._given_up(cell.ref, exit_)
-        elif not watched and self._block is not None and self._escalated is None:
+        elif not watched and self._block_task is not None and self._escalated is None:
             self._escalated = Escalated(cell.path, exit_.error)
-            self._block.cancel()
+            self._block_task.cancel()
 
-    def _stopping(self, cell: Cell) -> None:
+    def _on_actor_stopping(self, cell: Cell) -> None:
         self.groups.forget(cell.ref)
 
-    def _parent(self, ref: Ref[Any]) -> Cell:
+    def _require_parent_cell(self, ref: Ref[Any]) -> Cell:
         cell = self.cell_of(ref)
         if cell is None:
             raise StartFailed(ref.path, "there is no such parent")
         return cell
 
 
-def _outside(trace: Trace | None, function: Callable[..., T], args: tuple[Any, ...]) -> T:
+def _call_outside_actor(trace: Trace | None, function: Callable[..., T], args: tuple[Any, ...]) -> T:
     """Call ``function`` in a pool thread, with no current actor but with the caller's ``trace``."""
     current.actor.set(None)
     current.cause.set(trace)
     return function(*args)
 
 
-def _free_name(keeper: Children, kind: str) -> str:
-    numbers = keeper.numbers
+def _generate_child_name(restart_manager: ChildManager, kind: str) -> str:
+    numbers = restart_manager.numbers
     while True:
         number = numbers[kind] = numbers.get(kind, 0) + 1
         name = f"{kind}-{number}"
-        if name not in keeper.children:
+        if name not in restart_manager.children:
             return name
 
 
-def _picture(cell: Cell) -> Node:
-    children = tuple(map(_picture, cell.keeper.children.values())) if cell.keeper else ()
+def _snapshot_tree(cell: Cell) -> Node:
+    children = tuple(map(_snapshot_tree, cell.keeper.children.values())) if cell.keeper else ()
     return Node(cell.path, cell.kind, cell.state.value, cell.statistics(), children)

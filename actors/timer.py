@@ -21,87 +21,89 @@ class ReceiveTimeout(Tell, wire_name="actors.timer.ReceiveTimeout"):
     """No message arrived for the time set by ``context.receive_timeout``."""
 
 
-def _later(cell: Cell, seconds: float, function: Callable[[], object]) -> Handle:
+def _call_later(cell: Cell, seconds: float, function: Callable[[], object]) -> Handle:
     """Schedule ``function`` in the system's context instead of the caller's, which the handle would keep alive."""
     return cell.system.context.run(cell.system.clock.call_later, seconds, function)
 
 
-def _own(cell: Cell, timer: Handle) -> None:
+def _register_timer(cell: Cell, timer: Handle) -> None:
     if cell.timers is None:
         cell.timers = {}
     cell.timers[timer] = None
 
 
-def _disown(cell: Cell, timer: Handle) -> None:
+def _unregister_timer(cell: Cell, timer: Handle) -> None:
     if cell.timers is not None:
         cell.timers.pop(timer, None)
 
 
-def _receive_timeout(cell: Cell) -> Any:
+def _deliver_receive_timeout(cell: Cell) -> Any:
     return cell.receive(ReceiveTimeout())
 
 
-class Silence:
+class IdleTimeout:
     """Calls ``signal`` in an actor, by default with ``ReceiveTimeout``, whenever it has been idle for ``seconds``.
 
     An actor that handles a message or owes a ``later`` reply is not idle. Messages from timers with ``activity=False``
     do not count as activity. They are recognized by comparing message counts, so that other messages need no check.
     """
 
-    __slots__ = ("_cell", "_counted", "_handle", "_seconds", "_signal", "_since")
+    __slots__ = ("_cell", "_handle", "_idle_since", "_received_at_last_ignored", "_seconds", "_signal")
 
     def __init__(self, cell: Cell, seconds: float, signal: Callable[[Cell], Any] | None = None) -> None:
         if seconds <= 0:
             raise ValueError(f"expected a timeout above 0 seconds, found {seconds}")
         self._cell = cell
         self._seconds = seconds
-        self._signal = signal or _receive_timeout
-        self._since = cell.system.clock.monotonic()
-        self._counted = -1  # the value of ``_received`` after the last message with ``activity=False``
-        self._handle = _later(cell, seconds, self._fire)
-        _own(cell, self)
+        self._signal = signal or _deliver_receive_timeout
+        self._idle_since = cell.system.clock.monotonic()
+        self._received_at_last_ignored = (
+            -1
+        )  # the value of ``_count_received`` after the last message with ``activity=False``
+        self._handle = _call_later(cell, seconds, self._check_idle_time)
+        _register_timer(cell, self)
 
     def cancel(self) -> None:
         self._handle.cancel()
-        _disown(self._cell, self)
+        _unregister_timer(self._cell, self)
 
     def touch(self) -> None:
         """Note activity other than a message."""
-        self._since = self._cell.system.clock.monotonic()
+        self._idle_since = self._cell.system.clock.monotonic()
 
-    def overlook(self, send: Callable[[], object]) -> None:
+    def send_without_activity(self, send: Callable[[], object]) -> None:
         """Call ``send`` without letting its message reset the idle time, unless the actor has other messages."""
         cell = self._cell
-        if self._received() != self._counted:
+        if self._count_received() != self._received_at_last_ignored:
             if cell.worker is not None or len(cell.box):
                 send()
                 return
-            self._since = max(self._since, cell.last_active)
+            self._idle_since = max(self._idle_since, cell.last_active)
         send()
-        self._counted = self._received()
+        self._received_at_last_ignored = self._count_received()
 
     def postpone(self) -> None:
         """Repeat the timeout signal soon if it found only messages with ``activity=False`` in the mailbox."""
-        if self._received() == self._counted:
-            self._since = self._cell.system.clock.monotonic() - self._seconds
+        if self._count_received() == self._received_at_last_ignored:
+            self._idle_since = self._cell.system.clock.monotonic() - self._seconds
             self._handle.cancel()
-            self._handle = _later(self._cell, RECHECK_SECONDS, self._fire)
+            self._handle = _call_later(self._cell, RECHECK_SECONDS, self._check_idle_time)
 
-    def _received(self) -> int:
+    def _count_received(self) -> int:
         return self._cell.handled + len(self._cell.box)
 
-    def _fire(self) -> None:
+    def _check_idle_time(self) -> None:
         cell = self._cell
         now = cell.system.clock.monotonic()
         if cell.pending_replies > 0:
-            self._since = now
-        elif self._received() != self._counted:
-            self._since = max(self._since, now if cell.worker is not None else cell.last_active)
-        left = self._since + self._seconds - now
-        if left <= 0:
-            self._since, left = now, self._seconds
+            self._idle_since = now
+        elif self._count_received() != self._received_at_last_ignored:
+            self._idle_since = max(self._idle_since, now if cell.worker is not None else cell.last_active)
+        remaining = self._idle_since + self._seconds - now
+        if remaining <= 0:
+            self._idle_since, remaining = now, self._seconds
             cell.signal(self._signal)
-        self._handle = _later(cell, left, self._fire)
+        self._handle = _call_later(cell, remaining, self._check_idle_time)
 
 
 class Alarm:
@@ -113,18 +115,18 @@ class Alarm:
         self._cell = cell
         self._message = message
         self._trace = current.current_cause()
-        _own(cell, self)
-        self._handle = _later(cell, seconds, self._fire)
+        _register_timer(cell, self)
+        self._handle = _call_later(cell, seconds, self._signal_actor)
 
     def cancel(self) -> None:
         self._handle.cancel()
-        _disown(self._cell, self)
+        _unregister_timer(self._cell, self)
 
-    def _fire(self) -> None:
+    def _signal_actor(self) -> None:
         self.cancel()
-        self._cell.signal(self._deliver)
+        self._cell.signal(self._deliver_message)
 
-    def _deliver(self, cell: Cell) -> Any:
+    def _deliver_message(self, cell: Cell) -> Any:
         cell.trace = self._trace
         return cell.receive(self._message)
 
@@ -148,17 +150,17 @@ class Timer:
         self._trace = current.current_cause()
         self._due = cell.system.clock.monotonic() + seconds
         self._handle: Handle | None = None
-        _own(cell, self)
-        self._handle = _later(cell, seconds, self._fire)
+        _register_timer(cell, self)
+        self._handle = _call_later(cell, seconds, self._send_and_reschedule)
 
     def cancel(self) -> None:
         """Cancel the timer; repeated calls have no effect."""
         if self._handle is not None:
             self._handle.cancel()
             self._handle = None
-        _disown(self._cell, self)
+        _unregister_timer(self._cell, self)
 
-    def _fire(self) -> None:
+    def _send_and_reschedule(self) -> None:
         if self._handle is None:
             return
         if self._every is None:
@@ -166,12 +168,12 @@ class Timer:
         else:
             self._due += self._every
             now = self._cell.system.clock.monotonic()
-            self._handle = _later(self._cell, max(0.0, self._due - now), self._fire)
+            self._handle = _call_later(self._cell, max(0.0, self._due - now), self._send_and_reschedule)
         context = self._cell.system.context.copy()
         context.run(current.actor.set, self._cell)
         context.run(current.cause.set, self._trace)
         receiver = None if self._activity else self._cell.system.cell_of(self._to)
-        if receiver is None or not isinstance(receiver.silence, Silence):
+        if receiver is None or not isinstance(receiver.silence, IdleTimeout):
             context.run(self._to.tell_nowait, self._message)
         elif receiver.state is not State.ENDED:  # A message would start an ended keyed actor again.
-            receiver.silence.overlook(lambda: context.run(self._to.tell_nowait, self._message))
+            receiver.silence.send_without_activity(lambda: context.run(self._to.tell_nowait, self._message))

@@ -75,9 +75,9 @@ class Topic(Actor):
     async def receive(self, message: Any) -> Any:
         match message:
             case Subscribe():
-                self._subscribe(message)
+                self._handle_subscribe(message)
             case Unsubscribe(subscriber):
-                return self._remove(subscriber)
+                return self._remove_subscriber(subscriber)
             case Subscriptions():
                 return [
                     Subscription(ref, *msgspec.structs.astuple(stream.statistics()))
@@ -89,53 +89,53 @@ class Topic(Actor):
                 else:
                     self._streams.pop(ref, None)
             case _:
-                await self._publish(message)
+                await self._publish_message(message)
         return None
 
-    def _subscribe(self, terms: Subscribe) -> None:
-        ref = terms.subscriber
+    def _handle_subscribe(self, request: Subscribe) -> None:
+        ref = request.subscriber
         if ref not in self._streams and len(self._streams) >= MAX_SUBSCRIBERS:
             raise Refused("full", f"expected at most {MAX_SUBSCRIBERS} subscribers")
-        if (terms.overflow is Policy.KEEP_LATEST) is not bool(terms.key):
+        if (request.overflow is Policy.KEEP_LATEST) is not bool(request.key):
             raise Refused("invalid", "expected a key with keep_latest, and only there")
-        overflow = Overflow(terms.overflow, by_field(terms.key) if terms.key else None)
+        overflow = Overflow(request.overflow, build_field_key(request.key) if request.key else None)
         stream = self._streams.get(ref)
         try:
             if stream is not None and stream.ended is None:
-                stream.change(terms.credit, terms.capacity, overflow)
+                stream.change(request.credit, request.capacity, overflow)
             else:
                 self._streams[ref] = self.context.stream(
-                    ref, credit=terms.credit, capacity=terms.capacity, overflow=overflow
+                    ref, credit=request.credit, capacity=request.capacity, overflow=overflow
                 )
         except ValueError as error:
             raise Refused("invalid", str(error)) from error
         self.context.watch(ref)
 
-    def _remove(self, subscriber: Ref[Any]) -> bool:
+    def _remove_subscriber(self, subscriber: Ref[Any]) -> bool:
         self.context.unwatch(subscriber)
         stream = self._streams.pop(subscriber, None)
         if stream is not None:
             stream.close()
         return stream is not None
 
-    async def _publish(self, message: Message) -> None:
+    async def _publish_message(self, message: Message) -> None:
         slow = [(ref, stream) for ref, stream in self._streams.items() if not stream.offer(message)]
         for ref, stream in slow:
             if stream.ended is not None:
                 self._streams.pop(ref, None)
             elif stream.overflow.policy is Policy.FAIL:
-                self._remove(ref)
+                self._remove_subscriber(ref)
                 ref.tell_nowait(Unsubscribed(self.context.ref))
             else:
-                await self._push(ref, stream, message)
+                await self._push_to_slow_subscriber(ref, stream, message)
 
-    async def _push(self, ref: Ref[Any], stream: Stream, message: Message) -> None:
+    async def _push_to_slow_subscriber(self, ref: Ref[Any], stream: Stream, message: Message) -> None:
         try:
             await stream.push(message)
         except Down:
             self._streams.pop(ref, None)
 
 
-def by_field(name: str) -> Callable[[Message], Any]:
+def build_field_key(name: str) -> Callable[[Message], Any]:
     """The key function for ``keep_latest``: the message type and its field ``name`` (None if it has no such field)."""
     return lambda message: (type(message), getattr(message, name, None))

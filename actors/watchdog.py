@@ -35,7 +35,7 @@ detected.
 """
 REPORT_WINDOW_SECONDS = 10.0
 """The minimum time between two reports of one code location that blocks the loop; repeats are only counted."""
-MAX_PLACES = 256
+MAX_LOCATIONS = 256
 """How many recently reported code locations are remembered."""
 STACK_LINES = 30
 """The number of innermost stack frames that a report includes."""
@@ -78,13 +78,13 @@ class Watchdog(Actor):
             raise ValueError(f"expected more than {BEAT_SECONDS} seconds, found {seconds}")
         self._seconds = seconds
         self._report = report
-        self._sampler: _Sampler | None = None
+        self._sampler: _HeartbeatThread | None = None
 
     async def start(self) -> None:
         loop = asyncio.get_running_loop()
         if hasattr(loop, "wall_time"):
             return
-        self._sampler = _Sampler(self.context.system, loop, self._seconds, self._report)
+        self._sampler = _HeartbeatThread(self.context.system, loop, self._seconds, self._report)
         self._sampler.start()
 
     async def receive(self, message: Any) -> HoldStatistics | None:
@@ -98,80 +98,80 @@ class Watchdog(Actor):
             self._sampler.stop()
 
 
-class _Sampler(threading.Thread):
+class _HeartbeatThread(threading.Thread):
     def __init__(
         self, system: System, loop: asyncio.AbstractEventLoop, seconds: float, report: Ref[Any] | None
     ) -> None:
         super().__init__(name="actors watchdog", daemon=True)
         self._system = system
         self._loop = loop
-        self._late = seconds - BEAT_SECONDS
+        self._late_seconds = seconds - BEAT_SECONDS
         self._report = report
         self._loop_thread = threading.get_ident()
-        self._over = threading.Event()
-        self._places: OrderedDict[str, float] = OrderedDict()  # time of the last report for each place
+        self._stop_event = threading.Event()
+        self._last_reports: OrderedDict[str, float] = OrderedDict()  # time of the last report for each place
         self._holds = self._reported = 0
         self._longest = 0.0
 
     def stop(self) -> None:
-        self._over.set()
+        self._stop_event.set()
 
     def statistics(self) -> HoldStatistics:
         return HoldStatistics(self._holds, self._reported, self._longest, True)
 
     def run(self) -> None:
-        while not self._over.wait(BEAT_SECONDS):
+        while not self._stop_event.wait(BEAT_SECONDS):
             beat = threading.Event()
-            asked = time.monotonic()
+            scheduled_at = time.monotonic()
             try:
                 self._loop.call_soon_threadsafe(beat.set)
             except RuntimeError:
                 return  # The loop is closed.
-            if not beat.wait(self._late):
-                self._held(beat, asked)
+            if not beat.wait(self._late_seconds):
+                self._report_blocked_loop(beat, scheduled_at)
 
-    def _held(self, beat: threading.Event, asked: float) -> None:
+    def _report_blocked_loop(self, beat: threading.Event, scheduled_at: float) -> None:
         task = asyncio.current_task(self._loop)
-        if task is None or self._over.is_set():
+        if task is None or self._stop_event.is_set():
             return  # The loop is idle; the machine was slow to wake it.
-        actor, stack = self._actor(task), self._stack()
-        place = stack[-1] if stack else actor
+        actor, stack = self._find_actor_path(task), self._capture_loop_stack()
+        location = stack[-1] if stack else actor
         self._holds += 1
-        news = self._is_news(place)
-        if news:
+        should_report = self._should_report(location)
+        if should_report:
             self._reported += 1
-            log.warning("the loop is held", actor=actor, over_seconds=self._late, stack="".join(stack))
-        while not beat.wait(self._late):
-            if self._over.is_set():
+            log.warning("the loop is held", actor=actor, over_seconds=self._late_seconds, stack="".join(stack))
+        while not beat.wait(self._late_seconds):
+            if self._stop_event.is_set():
                 return
-        seconds = time.monotonic() - asked
+        seconds = time.monotonic() - scheduled_at
         self._longest = max(self._longest, seconds)
-        if news and self._report is not None:
-            self._tell(Hold(actor, seconds, stack))
+        if should_report and self._report is not None:
+            self._send_report(Hold(actor, seconds, stack))
 
-    def _tell(self, hold: Hold) -> None:
+    def _send_report(self, hold: Hold) -> None:
         assert self._report is not None, "only called with somebody to tell"
         try:
             self._loop.call_soon_threadsafe(self._report.tell_nowait, hold)
         except RuntimeError:
             pass  # The loop is closed.
 
-    def _stack(self) -> list[str]:
+    def _capture_loop_stack(self) -> list[str]:
         frame = sys._current_frames().get(self._loop_thread)
         return traceback.format_stack(frame)[-STACK_LINES:] if frame is not None else []
 
-    def _actor(self, task: asyncio.Task[Any]) -> str:
+    def _find_actor_path(self, task: asyncio.Task[Any]) -> str:
         for cell in list(self._system.cells.values()):
             if cell.worker is task:
                 return cell.path
         return task.get_name()  # The name of an owned task includes the actor's path.
 
-    def _is_news(self, place: str) -> bool:
+    def _should_report(self, location: str) -> bool:
         now = time.monotonic()
-        if now - self._places.get(place, -REPORT_WINDOW_SECONDS) < REPORT_WINDOW_SECONDS:
+        if now - self._last_reports.get(location, -REPORT_WINDOW_SECONDS) < REPORT_WINDOW_SECONDS:
             return False
-        self._places[place] = now
-        self._places.move_to_end(place)
-        if len(self._places) > MAX_PLACES:
-            self._places.popitem(last=False)
+        self._last_reports[location] = now
+        self._last_reports.move_to_end(location)
+        if len(self._last_reports) > MAX_LOCATIONS:
+            self._last_reports.popitem(last=False)
         return True

@@ -19,23 +19,23 @@ from actors.call import PLAIN, read_call
 from actors.cell import RUNNING, Cell
 from actors.codec import Frame
 from actors.errors import UNHANDLED, MailboxFull, Refused
-from actors.exit import CANCELLED, CRASHED, KILLED, Exit, describe
+from actors.exit import CANCELLED, CRASHED, KILLED, Exit, describe_error
 from actors.log import log
 from actors.message import type_name
 from actors.owned import ELSEWHERE, Later, start_later, wait_for_room
-from actors.parked import Parked
+from actors.parked import ParkedWorker
 
 if TYPE_CHECKING:
     from actors.runtime import Runtime
 
-_actor = current.actor.get
+_get_current_actor = current.actor.get
 BATCH = 64
 """The most messages that an actor handles before the next ready actor gets its turn."""
 BUDGET = 1024
 """The number of messages after which a worker task lets the event loop run other callbacks."""
 TURN_SECONDS = 0.01
 """The time after which a worker task yields to the event loop. An external request may wait a few such turns."""
-SELDOM_SECONDS = 1.0
+RELEASE_QUEUE_SECONDS = 1.0
 """An actor frees its empty queue after a batch if it had been idle for longer than this before the batch."""
 MAX_IDLE_WORKERS = 32
 """The maximum number of idle worker tasks that are kept for the next burst of messages."""
@@ -53,18 +53,22 @@ class Workers:
         self._loop = system.loop
         self._monotonic = system.clock.monotonic
         self._ready: deque[Cell] = deque()
-        self._parked: list[Parked] = []
+        self._parked: list[ParkedWorker] = []
         self._tasks: dict[asyncio.Task[None], None] = {}
         self._waiters: list[asyncio.Future[None]] = []
-        self._armed = False  # a worker has been woken or created and has not run yet
+        self._wake_pending = False  # a worker has been woken or created and has not run yet
         self._stopped = False
         self._repairs = 0
-        self._count = 0
-        self._choose: Callable[[int], int] = getattr(system.loop, "choose", int)  # lets a test loop vary ``_direct``
-        self._direct = 0  # how many more asks may run their receiver immediately in this turn of the event loop
+        self._created_count = 0
+        self._choose: Callable[[int], int] = getattr(
+            system.loop, "choose", int
+        )  # lets a test loop vary ``_direct_asks_left``
+        self._direct_asks_left = (
+            0  # how many more asks may run their receiver immediately in this turn of the event loop
+        )
         self._depth = 0  # the number of nested asks whose receivers are running now
         self._turn_ends = 0.0
-        self._refilling = False  # ``_refill`` is scheduled
+        self._refilling = False  # ``_reset_direct_asks`` is scheduled
         self._asker: asyncio.Task[Any] | None = None  # the first task that asked in this turn
 
     def __len__(self) -> int:
@@ -72,8 +76,8 @@ class Workers:
 
     def schedule(self, cell: Cell) -> None:
         self._ready.append(cell)
-        if not self._armed:
-            self._wake()
+        if not self._wake_pending:
+            self._wake_worker()
 
     def run(self, cell: Cell) -> bool:
         """Schedule ``cell``, for whose reply the calling task is about to wait, and let a parked worker run it at once.
@@ -83,35 +87,43 @@ class Workers:
         meanwhile: a task notices its cancellation only when it is suspended.
         """
         self._ready.append(cell)
-        if self._armed:
+        if self._wake_pending:
             return False
-        here = get_ident() == self._system.thread
-        task = asyncio.current_task(self._loop) if here and self._direct else None
-        if here and not self._depth and task is not self._asker:
+        in_loop_thread = get_ident() == self._system.thread
+        task = asyncio.current_task(self._loop) if in_loop_thread and self._direct_asks_left else None
+        if in_loop_thread and not self._depth and task is not self._asker:
             if self._asker is not None:
-                self._direct = 0  # Several tasks ask in this turn: handling their messages in batches is cheaper.
+                self._direct_asks_left = (
+                    0  # Several tasks ask in this turn: handling their messages in batches is cheaper.
+                )
             self._asker = task
-        if here and not self._refilling:
+        if in_loop_thread and not self._refilling:
             self._refilling = True
-            self._loop.call_soon(self._refill, context=self._system.context)
-        if here and self._direct and self._parked and self._depth < MAX_DEPTH and not self._parked[-1].done:
-            self._direct -= 1
+            self._loop.call_soon(self._reset_direct_asks, context=self._system.context)
+        if (
+            in_loop_thread
+            and self._direct_asks_left
+            and self._parked
+            and self._depth < MAX_DEPTH
+            and not self._parked[-1].done
+        ):
+            self._direct_asks_left -= 1
             self._depth += 1
             try:
-                self._parked.pop().step(task)
+                self._parked.pop().resume_now(task)
             finally:
                 self._depth -= 1
             if cell.last_active >= self._turn_ends:
-                self._direct = 0
+                self._direct_asks_left = 0
             return task is not None and task.cancelling() > 0
-        self._wake()
+        self._wake_worker()
         return False
 
-    def _refill(self) -> None:
+    def _reset_direct_asks(self) -> None:
         """Reset the limits on asks that run their receivers at once, for a new turn of the event loop."""
         self._refilling = False
         self._asker = None
-        self._direct = self._choose(DIRECT_ASKS)
+        self._direct_asks_left = self._choose(DIRECT_ASKS)
         self._turn_ends = self._system.clock.monotonic() + TURN_SECONDS
 
     def idle(self) -> bool:
@@ -125,7 +137,7 @@ class Workers:
             self._waiters.append(waiter)
             await waiter
 
-    def _tell_idle(self) -> None:
+    def _notify_if_idle(self) -> None:
         if self._waiters and self.idle():
             for waiter in self._waiters:
                 if not waiter.done():
@@ -139,7 +151,7 @@ class Workers:
     def repair_pauses(self) -> None:
         """A clean-up or restart is finished, or waits for its back-off."""
         self._repairs -= 1
-        self._tell_idle()
+        self._notify_if_idle()
 
     async def stop(self) -> None:
         self._stopped = True
@@ -148,11 +160,11 @@ class Workers:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
 
-    def _wake(self) -> None:
+    def _wake_worker(self) -> None:
         if get_ident() != self._system.thread:  # Called in ``asyncio.to_thread``, which inherits the current actor.
             self._system.loop.call_soon_threadsafe(self._wake_if_ready)
             return
-        self._armed = True
+        self._wake_pending = True
         while self._parked:
             parked = self._parked.pop()
             if not parked.done:
@@ -160,76 +172,76 @@ class Workers:
                 return
         if self._stopped:
             return
-        self._count += 1
-        task = self._system.create_task(self._work(), f"actors worker {self._count}")
+        self._created_count += 1
+        task = self._system.create_task(self._run_worker(), f"actors worker {self._created_count}")
         self._tasks[task] = None
-        task.add_done_callback(self._ended)
+        task.add_done_callback(self._on_worker_done)
 
     def _wake_if_ready(self) -> None:
-        if self._ready and not self._armed:
-            self._wake()
+        if self._ready and not self._wake_pending:
+            self._wake_worker()
 
-    def _ended(self, task: asyncio.Task[None]) -> None:
+    def _on_worker_done(self, task: asyncio.Task[None]) -> None:
         del self._tasks[task]
         if self._ready and not self._stopped:
-            self._wake()
-        self._tell_idle()
+            self._wake_worker()
+        self._notify_if_idle()
 
-    async def _work(self) -> None:
+    async def _run_worker(self) -> None:
         ready = self._ready
         task = asyncio.current_task()
         assert task is not None, "workers are tasks"
         monotonic = self._monotonic
-        parked = Parked(self._system.loop)
+        parked = ParkedWorker(self._system.loop)
         while not self._stopped:
-            self._armed = False
-            handled, ends = 0, monotonic() + TURN_SECONDS
+            self._wake_pending = False
+            handled, turn_deadline = 0, monotonic() + TURN_SECONDS
             while ready:
                 cell = ready.popleft()
-                if ready and not self._armed:
-                    self._wake()
-                handled += await self._activate(cell, task)
-                if handled >= BUDGET or cell.last_active >= ends:
-                    if self._armed:
+                if ready and not self._wake_pending:
+                    self._wake_worker()
+                handled += await self._run_actor_batch(cell, task)
+                if handled >= BUDGET or cell.last_active >= turn_deadline:
+                    if self._wake_pending:
                         break  # The newly woken worker takes over; two workers would block the loop twice as long.
                     await asyncio.sleep(0)
-                    handled, ends = 0, monotonic() + TURN_SECONDS
+                    handled, turn_deadline = 0, monotonic() + TURN_SECONDS
             if len(self._parked) >= MAX_IDLE_WORKERS:
                 return
             self._parked.append(parked)
             if self._waiters:
-                self._tell_idle()
+                self._notify_if_idle()
             await parked
 
-    async def _activate(self, cell: Cell, task: asyncio.Task[Any]) -> int:
+    async def _run_actor_batch(self, cell: Cell, task: asyncio.Task[Any]) -> int:
         """Let ``cell`` handle a batch of messages. Returns the number handled, plus one."""
-        if _actor() is not cell:
+        if _get_current_actor() is not cell:
             current.actor.set(cell)
         cell.worker = task
-        begun = self._monotonic()
+        started_at = self._monotonic()
         idle_since = cell.last_active
-        before = cell.handled
+        handled_before = cell.handled
         try:
             await self._handle_batch(cell)
         except BaseException as error:
             if cell.worker is task:
-                self._uncancel(cell, task)
-                self._failed(cell, cell.frame, error)
+                self._clear_cancellation(cell, task)
+                self._on_handler_failed(cell, cell.frame, error)
             if isinstance(error, KeyboardInterrupt) or task.cancelling():
                 raise
         finally:
             if cell.worker is task:  # Otherwise the handler was abandoned and the cell may have another worker.
                 if cell.cancelled:
-                    self._uncancel(cell, task)
-                if cell.end_batch(begun, self._monotonic()):
+                    self._clear_cancellation(cell, task)
+                if cell.end_batch(started_at, self._monotonic()):
                     self._ready.append(cell)
-                    if not self._armed:
-                        self._wake()
-                elif begun - idle_since > SELDOM_SECONDS:
-                    cell.box.rest()
-        return cell.handled - before + 1
+                    if not self._wake_pending:
+                        self._wake_worker()
+                elif started_at - idle_since > RELEASE_QUEUE_SECONDS:
+                    cell.box.release_empty_queue()
+        return cell.handled - handled_before + 1
 
-    def _uncancel(self, cell: Cell, task: asyncio.Task[Any]) -> None:
+    def _clear_cancellation(self, cell: Cell, task: asyncio.Task[Any]) -> None:
         """Clear the cancellation, which was meant for the handler and not for its worker task."""
         if cell.cancelled:
             cell.cancelled = False
@@ -240,9 +252,9 @@ class Workers:
         codec = self._system.codec
         routes = cell.routes
         box = cell.box
-        known: bytes | None = None  # the last envelope, which the next message often has as well
+        last_envelope: bytes | None = None  # the last envelope, which the next message often has as well
         for _ in range(BATCH):
-            if cell.interrupted and not await self._attend(cell):
+            if cell.interrupted and not await self._run_signals(cell):
                 return
             if box.urgent:
                 frame = box.urgent.popleft()
@@ -252,9 +264,9 @@ class Workers:
                 return
             cell.frame = frame
             envelope, call, body = frame
-            if envelope is not known:
-                route = routes.get(envelope) or codec.route_in(routes, envelope, type(cell.actor))
-                known, decode = envelope, route.decode
+            if envelope is not last_envelope:
+                route = routes.get(envelope) or codec.resolve_route_for_receiver(routes, envelope, type(cell.actor))
+                last_envelope, decode = envelope, route.decode
             try:
                 message = decode(body)  # type: ignore[misc]
             except Exception as error:
@@ -275,8 +287,8 @@ class Workers:
                         start_later(cell, result, 0, frame)
                     else:
                         await wait_for_room(cell, result, frame)
-            except (Refused, MailboxFull) as refusal:
-                self._refused(cell, frame, 0, refusal)
+            except (Refused, MailboxFull) as refused:
+                self._on_message_refused(cell, frame, 0, refused)
 
     async def _handle_call(self, cell: Cell, call: bytes, frame: Frame, message: Any) -> None:
         """Handle a message that has a trace or expects a reply."""
@@ -292,8 +304,8 @@ class Workers:
             else:
                 with system.spans.handling(cell.path, type_name(type(message)), trace) as cell.trace:
                     result = await cell.receive(message)
-        except (Refused, MailboxFull) as refusal:
-            self._refused(cell, frame, correlation, refusal)
+        except (Refused, MailboxFull) as refused:
+            self._on_message_refused(cell, frame, correlation, refused)
             return
         if result.__class__ is Later:
             if result.to is None:
@@ -304,23 +316,23 @@ class Workers:
             try:
                 body = system.encode(result)
             except Exception as error:
-                raise system.codec.unpackable(result, error) from error
+                raise system.codec.build_unpackable_error(result, error) from error
             if not system.asks.answer(correlation, OK, body):
                 system.dead_letters.publish(cell.path, frame, "late")
 
-    def _refused(self, cell: Cell, frame: Frame, correlation: int, refusal: Refused | MailboxFull) -> None:
+    def _on_message_refused(self, cell: Cell, frame: Frame, correlation: int, error: Refused | MailboxFull) -> None:
         """A handler refused its message, or did not catch that another actor's mailbox is full."""
         system = self._system
         if correlation:
-            refused = refusal if isinstance(refusal, Refused) else Refused("mailbox full", str(refusal))
+            refused = error if isinstance(error, Refused) else Refused("mailbox full", str(error))
             system.refuse(correlation, refused)
             return
-        message = system.codec.route(frame[0]).type_name
-        log.warning("refused a tell", actor=cell.path, message=message, refusal=str(refusal))
-        if isinstance(refusal, Refused) and refusal.code == UNHANDLED:
+        message = system.codec.resolve_route(frame[0]).type_name
+        log.warning("refused a tell", actor=cell.path, message=message, refusal=str(error))
+        if isinstance(error, Refused) and error.code == UNHANDLED:
             system.dead_letters.publish(cell.path, frame, UNHANDLED)
 
-    async def _attend(self, cell: Cell) -> bool:
+    async def _run_signals(self, cell: Cell) -> bool:
         """Run pending signals. Returns whether messages may be handled next."""
         cell.frame = None  # A signal cannot be stashed or forwarded.
         while cell.state is RUNNING and cell.signals:
@@ -331,12 +343,12 @@ class Workers:
                     cell.silence.touch()
         return cell.clear_interruption()
 
-    def _failed(self, cell: Cell, frame: Frame | None, error: BaseException) -> None:
+    def _on_handler_failed(self, cell: Cell, frame: Frame | None, error: BaseException) -> None:
         """End the instance because its handler raised. The asker of the current message, if any, gets ``Down``."""
         if isinstance(error, asyncio.CancelledError):
             exit_ = Exit(KILLED if cell.state is not RUNNING else CANCELLED, "its handler was cancelled")
         else:
-            exit_ = Exit(CRASHED, describe(error))
+            exit_ = Exit(CRASHED, describe_error(error))
         if frame is not None:
             correlation, _, _ = read_call(frame[1])
             if correlation:

@@ -28,8 +28,8 @@ from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import DEPLOYMENTS
 from orchestrator.client.protocol import Request, Verb
-from orchestrator.kubelet.runtime.docker.engine import MAX_STARTS, Engine, disconnect
-from orchestrator.kubelet.runtime.docker.reading import is_sandbox, networks
+from orchestrator.kubelet.runtime.docker.engine import MAX_STARTS, DockerEngine, disconnect
+from orchestrator.kubelet.runtime.docker.reading import is_sandbox, network_names
 from orchestrator.kubelet.runtime.docker.specification import POD_NAMESPACE, POD_UID
 from tests.e2e.daemon import Daemon
 from tests.e2e.images import IMAGE, require_docker
@@ -76,7 +76,7 @@ class Podium:
         return time.monotonic() - began
 
     async def _until(self, is_last: Callable[[Spec], bool]) -> None:
-        watch = self._transport.lines(Request(Verb.LIST, DEPLOYMENTS.target(NAMESPACE)))
+        watch = self._transport.iter_watch_lines(Request(Verb.LIST, DEPLOYMENTS.target(NAMESPACE)))
         async with asyncio.timeout(WAIT_SECONDS), contextlib.aclosing(watch):
             async for lines in watch:
                 if any(is_last(json.loads(line)) for line in lines):
@@ -94,7 +94,7 @@ async def take_sample(podium: Podium, docker: aiodocker.Docker, folder: Path) ->
     host = container["HostConfig"]
     host["Binds"] = [_copied(bind, folder / str(number)) for number, bind in enumerate(host["Binds"])]
     await podium.delete()
-    return Sample(_request(sandbox), _request(container), networks(sandbox["NetworkSettings"]))
+    return Sample(_request(sandbox), _request(container), network_names(sandbox["NetworkSettings"]))
 
 
 def _copied(bind: str, copy: Path) -> str:
@@ -108,7 +108,9 @@ def _request(shown: Spec) -> Spec:
     return {**shown["Config"], "Labels": {}, "Hostname": "", "HostConfig": shown["HostConfig"]}
 
 
-async def engine_alone(engine: Engine, docker: aiodocker.Docker, sample: Sample, pods: int) -> tuple[float, float]:
+async def engine_alone(
+    engine: DockerEngine, docker: aiodocker.Docker, sample: Sample, pods: int
+) -> tuple[float, float]:
     """Seconds until all containers run, and until they are removed."""
     slots = asyncio.Semaphore(MAX_STARTS)
 
@@ -142,10 +144,10 @@ async def idle_share(podium: Podium, pid: int) -> float:
 
 async def measure(daemon: Daemon, folder: Path, pods: int, rounds: int) -> None:
     async with contextlib.AsyncExitStack() as stack:
-        engine = Engine()
+        engine = DockerEngine()
         docker = engine.connect()
         stack.push_async_callback(disconnect, docker)
-        transport = HttpTransport(kubeconfig.load(daemon.kubeconfig))
+        transport = HttpTransport(kubeconfig.load_kubeconfig(daemon.kubeconfig))
         stack.push_async_callback(transport.close)
         podium = Podium(transport)
         sample = await take_sample(podium, docker, folder)

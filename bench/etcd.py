@@ -11,18 +11,18 @@ import sys
 import tempfile
 from pathlib import Path
 
-from orchestrator.bench.cell import Cell
-from orchestrator.bench.measure import measure
+from orchestrator.bench.cell import BenchmarkCell
+from orchestrator.bench.measure import measure_cell
 from orchestrator.daemon.loop import new_loop
-from orchestrator.daemon.process import plain_logs, tune
+from orchestrator.daemon.process import configure_logging, tune_process
 from tests.store import etcd
 
-CELL = Cell(nodes=100, pods=500, rounds=6)
+CELL = BenchmarkCell(nodes=100, pods=500, rounds=6)
 
 
 def report(name: str, folder: Path, store: str = "") -> None:
     with asyncio.Runner(loop_factory=new_loop) as runner:
-        rounds = runner.run(measure(CELL, folder, store=store))
+        rounds = runner.run(measure_cell(CELL, folder, store=store))
     if faults := [fault for row in rounds for fault in row["faults"]]:
         sys.exit(f"{name}: {faults}")
     for phase in ("ready", "deleted"):
@@ -37,8 +37,8 @@ def report(name: str, folder: Path, store: str = "") -> None:
 def main() -> None:
     if etcd.binary() is None:
         sys.exit("no etcd: install etcd-server, or set ETCD=path")
-    plain_logs()
-    tune()
+    configure_logging()
+    tune_process()
     with tempfile.TemporaryDirectory(prefix="podium-bench-") as folder:
         report("built in", Path(folder, "alone"))
         with etcd.running(Path(folder, "etcd")) as url:

@@ -19,7 +19,7 @@ from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import Kind
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Identity
-from orchestrator.client.recorder import EventWriter, Recorder
+from orchestrator.client.recorder import EventRecorder, EventWriter
 
 
 class Harness:
@@ -44,9 +44,9 @@ class Harness:
 
         return Informers(self.client, spawn_informer)
 
-    async def start_recorder(self, component: str) -> Recorder:
+    async def start_recorder(self, component: str) -> EventRecorder:
         """A recorder whose Events name ``component`` as their source."""
-        return Recorder(await self.system.spawn(child(EventWriter, self.client, component), name="events"))
+        return EventRecorder(await self.system.spawn(child(EventWriter, self.client, component), name="events"))
 
     async def settle(self, seconds: float | None = None) -> None:
         """Advance the clock, by default by ``SETTLE_SECONDS``. Everything that is due in this time runs."""

@@ -14,14 +14,14 @@ from typing import Annotated, Final, TypeAlias, TypeVar
 T = TypeVar("T")
 
 
-class Mark:
+class DurableMarker:
     """Tells ``Durable[int]`` from ``int`` at run time."""
 
     def __repr__(self) -> str:
         return "durable"
 
 
-MARK: Final = Mark()
+DURABLE_MARKER: Final = DurableMarker()
 
-Durable: TypeAlias = Annotated[T, MARK]
+Durable: TypeAlias = Annotated[T, DURABLE_MARKER]
 """The annotation of an actor's field that the system's store keeps, as in ``total: Durable[int] = 0``."""

@@ -24,10 +24,10 @@ if TYPE_CHECKING:
 RENEWALS = 4
 """Renewals in the time of a lease. The actors end when the last quarter of it begins."""
 REOPEN_SECONDS = 0.5
-"""Between attempts to begin a new lease."""
+"""The delay between attempts to begin a new lease."""
 
 
-class Want:
+class PendingClaim:
     """A key that an actor is about to claim."""
 
     __slots__ = ("cell", "holder")
@@ -45,20 +45,20 @@ class Claims:
         self._address = address  # where other nodes reach this one
         self._session = session
         self._journal = journal
-        self._held: dict[str, Cell] = {}
-        self._wanted: dict[str, Want] = {}
-        self._unwanted: dict[str, Cell] = {}  # held, but not needed any more
+        self._claimed: dict[str, Cell] = {}
+        self._pending_claims: dict[str, PendingClaim] = {}
+        self._pending_releases: dict[str, Cell] = {}  # held, but not needed any more
         self._task: asyncio.Task[None] | None = None  # exists only while there is something to claim or release
         self._lease: object | None = object()  # None from its loss until the next one begins
 
     def start(self) -> None:
         """Renew the lease from now on."""
-        self._system.create_task(self._renew_all(), "renew the lease of the store")
+        self._system.create_task(self._keep_lease_renewed(), "renew the lease of the store")
 
     def holds(self, cell: Cell | None) -> bool:
         """Whether this system holds the key of ``cell`` or of an actor above it."""
         while cell is not None:
-            if cell.path in self._held:
+            if cell.path in self._claimed:
                 return True
             cell = cell.parent
         return False
@@ -66,95 +66,95 @@ class Claims:
     async def claim(self, cell: Cell) -> Holder:
         """Take the key of ``cell``, unless another system holds it. Returns who holds it. Raises ``StoreFailed``."""
         key = cell.path
-        if key in self._held:
-            self._unwanted.pop(key, None)
-            self._held[key] = cell
+        if key in self._claimed:
+            self._pending_releases.pop(key, None)
+            self._claimed[key] = cell
             return Holder(self._system.name)
-        if key not in self._wanted:
-            self._wanted[key] = Want(cell, self._system.loop.create_future())
-            self._begin()
-        holder = await asyncio.shield(self._wanted[key].holder)
-        if holder.node == self._system.name and self._held.get(key) is not cell:
+        if key not in self._pending_claims:
+            self._pending_claims[key] = PendingClaim(cell, self._system.loop.create_future())
+            self._ensure_sync_task()
+        holder = await asyncio.shield(self._pending_claims[key].holder)
+        if holder.node == self._system.name and self._claimed.get(key) is not cell:
             raise LeaseLost(key, "the lease ended meanwhile")
         return holder
 
     def release(self, cell: Cell) -> None:
         """Give up the key of a dead actor when its last changes are stored."""
-        if self._held.get(cell.path) is cell and self._system.running:
-            self._unwanted[cell.path] = cell
-            self._begin()
+        if self._claimed.get(cell.path) is cell and self._system.running:
+            self._pending_releases[cell.path] = cell
+            self._ensure_sync_task()
 
-    def _begin(self) -> None:
+    def _ensure_sync_task(self) -> None:
         if self._task is None:
-            self._task = self._system.create_task(self._exchange_all(), "claim the keys of actors")
+            self._task = self._system.create_task(self._sync_claims(), "claim the keys of actors")
 
-    async def _exchange_all(self) -> None:
+    async def _sync_claims(self) -> None:
         """Release and claim keys, those of one turn of the event loop in one call of the store."""
         try:
-            while self._unwanted or self._wanted:
+            while self._pending_releases or self._pending_claims:
                 await asyncio.sleep(0)
-                await self._release()
-                await self._claim()
+                await self._release_pending_keys()
+                await self._claim_pending_keys()
         finally:
             self._task = None
 
-    async def _release(self) -> None:
-        unwanted = dict(self._unwanted)
-        if not unwanted:
+    async def _release_pending_keys(self) -> None:
+        releases = dict(self._pending_releases)
+        if not releases:
             return
         await self._journal.flush()
-        keys = [key for key, cell in unwanted.items() if self._unwanted.get(key) is cell]
+        keys = [key for key, cell in releases.items() if self._pending_releases.get(key) is cell]
         for key in keys:
-            del self._unwanted[key], self._held[key]
+            del self._pending_releases[key], self._claimed[key]
         try:
             await self._session.release(keys)
         except StoreFailed as failure:  # They stay with this system, which gets their messages.
             log.warning("keys are not released", count=len(keys), error=str(failure))
 
-    async def _claim(self) -> None:
-        wanted, self._wanted = self._wanted, {}
-        if not wanted:
+    async def _claim_pending_keys(self) -> None:
+        claims, self._pending_claims = self._pending_claims, {}
+        if not claims:
             return
         lease = self._lease
         try:
-            holders = await self._session.claim(list(wanted), self._address()) if lease is not None else []
+            holders = await self._session.claim(list(claims), self._address()) if lease is not None else []
             if lease is None or lease is not self._lease:
                 raise LeaseLost(self._system.name, "its lease is over")
         except StoreFailed as failure:
-            for want in wanted.values():
-                want.holder.set_exception(failure)
-                want.holder.exception()  # Whoever waits for it may have gone.
+            for claim in claims.values():
+                claim.holder.set_exception(failure)
+                claim.holder.exception()  # Whoever waits for it may have gone.
             return
-        for (key, want), holder in zip(wanted.items(), holders, strict=True):
+        for (key, claim), holder in zip(claims.items(), holders, strict=True):
             if holder.node == self._system.name:
-                self._held[key] = want.cell
-            want.holder.set_result(holder)
+                self._claimed[key] = claim.cell
+            claim.holder.set_result(holder)
 
     # The lease
 
-    async def _renew_all(self) -> None:
+    async def _keep_lease_renewed(self) -> None:
         clock, seconds = self._system.clock, self._session.lease_seconds
         pause = seconds / RENEWALS
-        last = clock.monotonic()  # when the last successful renewal began
+        last_renewal = clock.monotonic()  # when the last successful renewal began
         while self._system.running:
-            begun, latest = clock.monotonic(), last + seconds - pause
+            started_at, deadline = clock.monotonic(), last_renewal + seconds - pause
             try:
-                async with asyncio.timeout(max(0.0, latest - begun)):
+                async with asyncio.timeout(max(0.0, deadline - started_at)):
                     await self._session.renew()
-                last = begun
+                last_renewal = started_at
             except (StoreFailed, TimeoutError) as error:
-                if isinstance(error, LeaseLost) or clock.monotonic() >= latest:
-                    await self._lose(str(error) or "the store does not answer")
-                    last = clock.monotonic()
+                if isinstance(error, LeaseLost) or clock.monotonic() >= deadline:
+                    await self._on_lease_lost(str(error) or "the store does not answer")
+                    last_renewal = clock.monotonic()
                     continue
-            await clock.sleep(min(pause, max(0.0, last + seconds - pause - clock.monotonic())))
+            await clock.sleep(min(pause, max(0.0, last_renewal + seconds - pause - clock.monotonic())))
 
-    async def _lose(self, why: str) -> None:
+    async def _on_lease_lost(self, reason: str) -> None:
         """End the actors of all held keys, and begin a new lease."""
-        held, self._held, self._unwanted = self._held, {}, {}
+        claimed, self._claimed, self._pending_releases = self._claimed, {}, {}
         self._lease = None
-        log.error("the lease of the store is lost", node=self._system.name, actors=len(held), error=why)
-        for cell in held.values():
+        log.error("the lease of the store is lost", node=self._system.name, actors=len(claimed), error=reason)
+        for cell in claimed.values():
             cell.end(Exit(MOVED, f"{self._system.name} cannot renew its lease"))
         await self._journal.forget()
         while self._system.running:

@@ -14,7 +14,15 @@ from typing import Any
 
 import msgspec
 
-from actors.durable.etcd_client import EtcdClient, Refused, Unknown, compare, key_of, put, value_of
+from actors.durable.etcd_client import (
+    EtcdClient,
+    EtcdRefused,
+    OutcomeUnknown,
+    build_comparison,
+    build_put,
+    decode_key,
+    decode_value,
+)
 from actors.durable.store import Change, Holder, Stored
 from actors.errors import LeaseLost, StoreFailed
 
@@ -23,7 +31,7 @@ MAX_OPERATIONS = 100
 MAX_BYTES = 1 << 20
 """Values in a transaction. etcd takes requests of 1.5 MB by default."""
 PAGE = 500
-"""Keys in one answer to a scan."""
+"""The number of keys in one response to a scan."""
 DIGITS = 10
 """The number of digits with which an event's number is written."""
 RETRY_SECONDS = 0.1
@@ -34,11 +42,11 @@ _decode_holder = msgspec.msgpack.Decoder(Holder).decode
 
 
 class EtcdStore:
-    """``System("web-1", store=EtcdStore("http://10.0.0.5:2379"))``. Needs the package aiohttp.
+    """A shared store in etcd: ``System("web-1", store=EtcdStore("http://10.0.0.5:2379"))``. Needs the package aiohttp.
 
-    Systems with the same ``prefix`` share their actors of keys, and must have different names. ``lease_seconds`` is the
-    time after which others take over those of a machine that is lost. ``tls`` may contain a client certificate. The
-    changes of one message may take 1 MB.
+    Systems with the same ``prefix`` share their keyed actors, and must have different names. ``lease_seconds`` is the
+    time after which other systems take over the actors of a machine that is lost. ``tls`` may contain a client
+    certificate. The changes of one message may take 1 MB.
     """
 
     def __init__(
@@ -70,7 +78,7 @@ class EtcdSession:
         self._prefix = f"{store.prefix}/"
         self._node = node
         self._name = f"etcd {', '.join(store.endpoints)}"
-        self._me = self._key("nodes", node)
+        self._node_key = self._build_key("nodes", node)
         self._lock = asyncio.Lock()
         self._lease = 0
         self._created = 0  # the revision that created the key of this system
@@ -81,45 +89,49 @@ class EtcdSession:
     async def open(self) -> None:
         """Begin a lease. Waits for the end of an earlier one of the same name. Raises ``StoreFailed``."""
         loop = asyncio.get_running_loop()
-        end = loop.time() + 1.5 * self.lease_seconds
+        deadline = loop.time() + 1.5 * self.lease_seconds
         async with self._lock:
-            old, self._lease = self._lease, 0
+            old_lease, self._lease = self._lease, 0
             await self._client.open()
             try:
-                if old:
-                    await self._revoke(old)
-                lease = int((await self._call("lease/grant", {"TTL": int(self.lease_seconds)}))["ID"])
-                while not await self._register(lease):
-                    if loop.time() >= end:
-                        await self._revoke(lease)
+                if old_lease:
+                    await self._revoke_lease(old_lease)
+                lease = int((await self._call_idempotent("lease/grant", {"TTL": int(self.lease_seconds)}))["ID"])
+                while not await self._register_node(lease):
+                    if loop.time() >= deadline:
+                        await self._revoke_lease(lease)
                         raise StoreFailed(self._name, f"another system is called {self._node!r}")
                     await asyncio.sleep(RETRY_SECONDS)
-                    await self._call("lease/keepalive", {"ID": lease})
+                    await self._call_idempotent("lease/keepalive", {"ID": lease})
             except BaseException:
                 await self._client.close()
                 raise
             self._lease = lease
 
-    async def _register(self, lease: int) -> bool:
-        taken = await self._call(
-            "kv/txn", {"compare": [compare(self._me, "CREATE", 0)], "success": [put(self._me, lease=lease)]}
+    async def _register_node(self, lease: int) -> bool:
+        response = await self._call_idempotent(
+            "kv/txn",
+            {
+                "compare": [build_comparison(self._node_key, "CREATE", 0)],
+                "success": [build_put(self._node_key, lease=lease)],
+            },
         )
-        self._created = self._revision = int(taken["header"]["revision"])
-        return bool(taken.get("succeeded"))
+        self._created = self._revision = int(response["header"]["revision"])
+        return bool(response.get("succeeded"))
 
-    async def _revoke(self, lease: int) -> None:
+    async def _revoke_lease(self, lease: int) -> None:
         try:
             await self._client.call("lease/revoke", {"ID": lease})
-        except Refused:
+        except EtcdRefused:
             pass  # It is over already.
-        except Unknown as error:
+        except OutcomeUnknown as error:
             raise StoreFailed(self._name, str(error)) from error
 
     async def renew(self) -> None:
         """Extend the lease. Raises ``LeaseLost`` if it is over."""
         lease = self._lease
-        answer = await self._call("lease/keepalive", {"ID": lease})
-        if not lease or not int(answer["result"].get("TTL", 0)):
+        response = await self._call_idempotent("lease/keepalive", {"ID": lease})
+        if not lease or not int(response["result"].get("TTL", 0)):
             if self._lease == lease:
                 self._lease = 0
             raise LeaseLost(self._name, f"the lease of {self._node} is over")
@@ -130,7 +142,7 @@ class EtcdSession:
             lease, self._lease = self._lease, 0
             try:
                 if lease:
-                    await self._revoke(lease)
+                    await self._revoke_lease(lease)
             finally:
                 await self._client.close()
 
@@ -138,24 +150,24 @@ class EtcdSession:
 
     async def claim(self, keys: Sequence[str], address: str) -> list[Holder]:
         """Take each of ``keys`` that nobody holds. Returns who holds them now."""
-        lease, me = self._lease, Holder(self._node, address)
-        value, holders = _encode(me), []
+        lease, own_holder = self._lease, Holder(self._node, address)
+        value, holders = _encode(own_holder), []
         for start in range(0, len(keys), MAX_OPERATIONS):
             operations = []
             for key in keys[start : start + MAX_OPERATIONS]:
-                name = self._key("claims", key)
+                name = self._build_key("claims", key)
                 attempt = {
-                    "compare": [compare(name, "CREATE", 0)],
-                    "success": [put(name, value, lease)],
+                    "compare": [build_comparison(name, "CREATE", 0)],
+                    "success": [build_put(name, value, lease)],
                     "failure": [{"request_range": {"key": name}}],
                 }
                 operations.append({"request_txn": attempt})
-            for answer in (await self._write(lease, operations))[1:]:
-                attempted = answer["response_txn"]
+            for response in (await self._write_under_lease(lease, operations))[1:]:
+                attempted = response["response_txn"]
                 if attempted.get("succeeded"):
-                    holders.append(me)
+                    holders.append(own_holder)
                 else:
-                    holders.append(_decode_holder(value_of(attempted["responses"][0]["response_range"]["kvs"][0])))
+                    holders.append(_decode_holder(decode_value(attempted["responses"][0]["response_range"]["kvs"][0])))
         return holders
 
     async def release(self, keys: Sequence[str]) -> None:
@@ -164,132 +176,139 @@ class EtcdSession:
         for start in range(0, len(keys), MAX_OPERATIONS):
             operations = []
             for key in keys[start : start + MAX_OPERATIONS]:
-                name = self._key("claims", key)
-                own = {"key": name, "target": "LEASE", "result": "EQUAL", "lease": lease}
-                attempt = {"compare": [own], "success": [{"request_delete_range": {"key": name}}]}
+                name = self._build_key("claims", key)
+                owned_condition = {"key": name, "target": "LEASE", "result": "EQUAL", "lease": lease}
+                attempt = {"compare": [owned_condition], "success": [{"request_delete_range": {"key": name}}]}
                 operations.append({"request_txn": attempt})
-            await self._write(lease, operations)
+            await self._write_under_lease(lease, operations)
 
     # States
 
     async def load(self, keys: Sequence[str]) -> list[Stored]:
         """The state of each of ``keys`` and the events after it."""
-        found = []
+        results = []
         if not self._revision:
-            await self._write(self._lease, [])
+            await self._write_under_lease(self._lease, [])
         for start in range(0, len(keys), MAX_OPERATIONS // 2):
             operations = []
             for key in keys[start : start + MAX_OPERATIONS // 2]:
-                first, end = self._events(key)
-                operations.append({"request_range": {"key": self._key("states", key)}})
+                first, end = self._build_event_range(key)
+                operations.append({"request_range": {"key": self._build_key("states", key)}})
                 operations.append({"request_range": {"key": first, "range_end": end}})
-            answers = (await self._call("kv/txn", {"success": operations})).get("responses", [])
-            parts = [answer["response_range"].get("kvs", []) for answer in answers]
+            responses = (await self._call_idempotent("kv/txn", {"success": operations})).get("responses", [])
+            parts = [response["response_range"].get("kvs", []) for response in responses]
             for state, events in zip(parts[::2], parts[1::2], strict=True):
                 stored: list[bytes] = []
                 for batch in events:
-                    stored[int(key_of(batch)[-DIGITS:]) :] = _decode_events(value_of(batch))
-                found.append(Stored(value_of(state[0]) if state else None, stored))
-        return found
+                    stored[int(decode_key(batch)[-DIGITS:]) :] = _decode_events(decode_value(batch))
+                results.append(Stored(decode_value(state[0]) if state else None, stored))
+        return results
 
     async def scan(self, prefix: str) -> list[tuple[str, bytes]]:
         """The keys that begin with ``prefix``, in order, with their states."""
-        start, found = self._key("states", ""), []
+        start, states = self._build_key("states", ""), []
         first = start + prefix.encode()
         end = first[:-1] + bytes([first[-1] + 1])
         more = True
         while more:
-            answer = await self._call("kv/range", {"key": first, "range_end": end, "limit": PAGE})
-            page = [(key_of(one), value_of(one)) for one in answer.get("kvs", [])]
-            found += [(key[len(start) :].decode(), state) for key, state in page]
-            more = bool(answer.get("more"))
+            response = await self._call_idempotent("kv/range", {"key": first, "range_end": end, "limit": PAGE})
+            page = [(decode_key(key_value), decode_value(key_value)) for key_value in response.get("kvs", [])]
+            states += [(key[len(start) :].decode(), state) for key, state in page]
+            more = bool(response.get("more"))
             first = page[-1][0] + b"\0" if page else end
-        return found
+        return states
 
     async def commit(self, changes: Sequence[Change]) -> None:
         """Store ``changes``, each as a whole, in as few transactions as etcd allows."""
         lease, operations, size = self._lease, [], 0  # type: int, list[Any], int
         for change in changes:
-            more = self._operations(change)
-            bytes_ = len(change.state or b"") + sum(map(len, change.events))
-            if bytes_ > MAX_BYTES:
-                raise StoreFailed(self._name, f"{change.key} changes {bytes_} bytes at once, more than {MAX_BYTES}")
-            if operations and (len(operations) + len(more) > MAX_OPERATIONS or size + bytes_ > MAX_BYTES):
-                await self._write(lease, operations)
+            change_operations = self._build_operations(change)
+            change_size = len(change.state or b"") + sum(map(len, change.events))
+            if change_size > MAX_BYTES:
+                raise StoreFailed(
+                    self._name, f"{change.key} changes {change_size} bytes at once, more than {MAX_BYTES}"
+                )
+            if operations and (
+                len(operations) + len(change_operations) > MAX_OPERATIONS or size + change_size > MAX_BYTES
+            ):
+                await self._write_under_lease(lease, operations)
                 operations, size = [], 0
-            operations += more
-            size += bytes_
-        await self._write(lease, operations)
+            operations += change_operations
+            size += change_size
+        await self._write_under_lease(lease, operations)
 
-    def _operations(self, change: Change) -> list[Any]:
-        """Events of one change are one value, under the number of the first."""
-        name = self._key("states", change.key)
-        first, end = self._events(change.key)
+    def _build_operations(self, change: Change) -> list[Any]:
+        """Build the etcd operations that store ``change``. Its events are one value, under the number of the first
+        event."""
+        name = self._build_key("states", change.key)
+        first, end = self._build_event_range(change.key)
         operations: list[Any] = []
         if change.state:
-            operations.append(put(name, change.state))
+            operations.append(build_put(name, change.state))
         elif change.state is not None:
             operations.append({"request_delete_range": {"key": name}})
         if change.events:
-            place = first + b"%0*d" % (DIGITS, change.first)
-            operations.append(put(place, _encode(change.events)))
-            first = place + b"\0"
+            event_key = first + b"%0*d" % (DIGITS, change.first)
+            operations.append(build_put(event_key, _encode(change.events)))
+            first = event_key + b"\0"
         if change.state is not None or change.events:
             operations.append({"request_delete_range": {"key": first, "range_end": end}})
         return operations
 
     # Transactions
 
-    async def _write(self, lease: int, operations: list[Any]) -> list[Any]:
-        """Do ``operations`` in one transaction under ``lease``. Repeats one whose answer was lost."""
+    async def _write_under_lease(self, lease: int, operations: list[Any]) -> list[Any]:
+        """Do ``operations`` in one transaction under ``lease``. Repeats a transaction whose response was lost."""
         loop = asyncio.get_running_loop()
-        end = loop.time() + self.lease_seconds
+        deadline = loop.time() + self.lease_seconds
         async with self._lock:
             while lease and lease == self._lease:
                 try:
-                    if self._revision or await self._pass(lease):
-                        condition = compare(self._me, "MOD", self._revision)
-                        responses = await self._attempt(condition, [put(self._me, lease=lease), *operations])
+                    if self._revision or await self._fence_earlier_transactions(lease):
+                        condition = build_comparison(self._node_key, "MOD", self._revision)
+                        responses = await self._try_transaction(
+                            condition, [build_put(self._node_key, lease=lease), *operations]
+                        )
                         if responses is not None:
                             return responses
                     self._revision = 0  # A transaction that was late came first, or the lease is over.
-                except Refused as refusal:
-                    if "lease not found" not in str(refusal):
-                        raise StoreFailed(self._name, str(refusal)) from refusal
+                except EtcdRefused as refused:
+                    if "lease not found" not in str(refused):
+                        raise StoreFailed(self._name, str(refused)) from refused
                     self._lease = 0
-                except Unknown as error:
+                except OutcomeUnknown as error:
                     self._revision = 0
-                    if loop.time() >= end:
+                    if loop.time() >= deadline:
                         raise StoreFailed(self._name, str(error)) from error
                     await asyncio.sleep(RETRY_SECONDS)
         raise LeaseLost(self._name, f"the lease of {self._node} is over")
 
-    async def _pass(self, lease: int) -> bool:
+    async def _fence_earlier_transactions(self, lease: int) -> bool:
         """Make transactions fail that are still under way. Returns False if the lease is over."""
-        condition = compare(self._me, "CREATE", self._created)
-        if await self._attempt(condition, [put(self._me, lease=lease)]) is None:
+        condition = build_comparison(self._node_key, "CREATE", self._created)
+        if await self._try_transaction(condition, [build_put(self._node_key, lease=lease)]) is None:
             self._lease = 0
         return bool(self._lease)
 
-    async def _attempt(self, condition: Any, operations: list[Any]) -> list[Any] | None:
+    async def _try_transaction(self, condition: Any, operations: list[Any]) -> list[Any] | None:
         """Do ``operations``. Returns None if ``condition`` is not true."""
-        answer = await self._client.call("kv/txn", {"compare": [condition], "success": operations})
-        if not answer.get("succeeded"):
+        response = await self._client.call("kv/txn", {"compare": [condition], "success": operations})
+        if not response.get("succeeded"):
             return None
-        self._revision = int(answer["header"]["revision"])
-        responses: list[Any] = answer["responses"]
+        self._revision = int(response["header"]["revision"])
+        responses: list[Any] = response["responses"]
         return responses
 
-    async def _call(self, path: str, body: Any) -> Any:
+    async def _call_idempotent(self, path: str, body: Any) -> Any:
         try:
             return await self._client.call(path, body, safe=True)
-        except (Refused, Unknown) as error:
+        except (EtcdRefused, OutcomeUnknown) as error:
             raise StoreFailed(self._name, str(error)) from error
 
-    def _key(self, kind: str, name: str) -> bytes:
+    def _build_key(self, kind: str, name: str) -> bytes:
         return f"{self._prefix}{kind}/{name}".encode()
 
-    def _events(self, key: str) -> tuple[bytes, bytes]:
+    def _build_event_range(self, key: str) -> tuple[bytes, bytes]:
         """The range of the events of ``key``."""
-        start = self._key("events", key)
+        start = self._build_key("events", key)
         return start + b"\0", start + b"\1"

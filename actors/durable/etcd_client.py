@@ -15,19 +15,19 @@ UNCERTAIN = (1, 4, 14)
 """Codes of gRPC: cancelled, deadline exceeded, unavailable. The call may still be done."""
 
 
-class Refused(Exception):
+class EtcdRefused(Exception):
     """etcd refused the call. Nothing was done."""
 
 
-class Unknown(Exception):
-    """There was no answer: the call may have been done, or may be done later."""
+class OutcomeUnknown(Exception):
+    """There was no response: the call may have been done, or may be done later."""
 
 
 class EtcdClient:
     """Uses the first of ``endpoints`` that answers within ``seconds``."""
 
     def __init__(self, endpoints: Sequence[str], tls: ssl.SSLContext | None, seconds: float) -> None:
-        self._endpoints = [one if "://" in one else f"http://{one}" for one in endpoints]
+        self._endpoints = [endpoint if "://" in endpoint else f"http://{endpoint}" for endpoint in endpoints]
         self._tls = tls
         self._timeout = aiohttp.ClientTimeout(total=seconds)
         self._http: aiohttp.ClientSession | None = None
@@ -43,52 +43,55 @@ class EtcdClient:
             await http.close()
 
     async def call(self, path: str, body: Any, *, safe: bool = False) -> Any:
-        """Raises ``Refused`` and ``Unknown``. A ``safe`` call that gets no answer is repeated at the next endpoint."""
+        """Send a request to the gateway and return the decoded response. Raises ``EtcdRefused`` and ``OutcomeUnknown``.
+
+        A ``safe`` call that gets no response is repeated at the next endpoint.
+        """
         if self._http is None:
-            raise Unknown("the store is closed")
+            raise OutcomeUnknown("the store is closed")
         data = msgspec.json.encode(body)
-        for last in (*[False] * (len(self._endpoints) - 1), True):
+        for is_last in (*[False] * (len(self._endpoints) - 1), True):
             endpoint = self._endpoints[0]
             url = f"{endpoint}/v3/{path}"
             try:
                 async with self._http.post(url, data=io.BytesIO(data)) as response:
-                    answer = await response.read()
-                return _read(answer, url)
+                    response_body = await response.read()
+                return _parse_response(response_body, url)
             except (TimeoutError, aiohttp.ClientError) as error:
                 if self._endpoints[0] == endpoint:  # Otherwise another call has already moved on.
                     self._endpoints.append(self._endpoints.pop(0))
-                if last or not safe:
-                    raise Unknown(f"no answer of {url}: {str(error) or type(error).__name__}") from error
+                if is_last or not safe:
+                    raise OutcomeUnknown(f"no answer of {url}: {str(error) or type(error).__name__}") from error
         raise AssertionError("the last attempt returns or raises")
 
 
-def _read(answer: bytes, url: str) -> Any:
+def _parse_response(body: bytes, url: str) -> Any:
     try:
-        found = msgspec.json.decode(answer)
+        response = msgspec.json.decode(body)
     except msgspec.DecodeError as error:
-        raise Unknown(f"expected JSON of {url}, found {answer[:80]!r}") from error
-    if "error" in found or ("code" in found and "message" in found):
-        refusal = str(found.get("message") or found["error"])
-        raise Unknown(f"{url}: {refusal}") if found.get("code") in UNCERTAIN else Refused(refusal)
-    return found
+        raise OutcomeUnknown(f"expected JSON of {url}, found {body[:80]!r}") from error
+    if "error" in response or ("code" in response and "message" in response):
+        message = str(response.get("message") or response["error"])
+        raise OutcomeUnknown(f"{url}: {message}") if response.get("code") in UNCERTAIN else EtcdRefused(message)
+    return response
 
 
-def put(key: bytes, value: bytes = b"", lease: int = 0) -> Any:
+def build_put(key: bytes, value: bytes = b"", lease: int = 0) -> Any:
     """The operation that stores ``value``, for as long as ``lease`` lasts."""
     return {"request_put": {"key": key, "value": value, "lease": lease}}
 
 
-def compare(key: bytes, target: str, revision: int) -> Any:
+def build_comparison(key: bytes, target: str, revision: int) -> Any:
     """The condition that ``key`` was created ("CREATE") or changed last ("MOD") at ``revision``; 0 if it is missing."""
     field = "create_revision" if target == "CREATE" else "mod_revision"
     return {"key": key, "target": target, "result": "EQUAL", field: revision}
 
 
-def value_of(found: Any) -> bytes:
-    """The value of a key in an answer."""
-    return base64.b64decode(found.get("value", ""))
+def decode_value(key_value: Any) -> bytes:
+    """The value of a key in a response."""
+    return base64.b64decode(key_value.get("value", ""))
 
 
-def key_of(found: Any) -> bytes:
-    """The key in an answer."""
-    return base64.b64decode(found["key"])
+def decode_key(key_value: Any) -> bytes:
+    """The key in a response."""
+    return base64.b64decode(key_value["key"])

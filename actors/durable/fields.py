@@ -8,10 +8,10 @@ import types
 from typing import Annotated, Any, NamedTuple, Union, get_args, get_origin, get_type_hints
 
 from actors.accepted import annotated_types
-from actors.durable import MARK
+from actors.durable import DURABLE_MARKER
 
 
-class Fields(NamedTuple):
+class DurableFields(NamedTuple):
     """What the actors of one class keep."""
 
     types: dict[str, Any]
@@ -20,17 +20,17 @@ class Fields(NamedTuple):
     """The event classes of an event-sourced actor, by their stored names. None if the actor has no ``apply`` method."""
 
 
-def find_fields(cls: type, root: type) -> Fields | None:
+def find_fields(cls: type, root: type) -> DurableFields | None:
     """The durable fields of ``cls`` and its bases below ``root``; None if there are none. Raises ``TypeError``."""
-    found: dict[str, Any] = {}
+    field_types: dict[str, Any] = {}
     for base in reversed(cls.__mro__[: cls.__mro__.index(root)]):
         for name, hint in inspect.get_annotations(base).items():
-            type_ = _evaluate(base, name, hint)
-            if get_origin(type_) is Annotated and MARK in type_.__metadata__:
-                found[name] = type_.__origin__
-    if not found:
+            type_ = _evaluate_annotation(base, name, hint)
+            if get_origin(type_) is Annotated and DURABLE_MARKER in type_.__metadata__:
+                field_types[name] = type_.__origin__
+    if not field_types:
         return None
-    return Fields(found, _event_types(cls))
+    return DurableFields(field_types, _find_event_types(cls))
 
 
 def set_defaults(actor: Any, types: dict[str, Any]) -> None:
@@ -40,23 +40,23 @@ def set_defaults(actor: Any, types: dict[str, Any]) -> None:
     for name, type_ in types.items():
         if name in vars(actor):
             continue
-        given = getattr(type(actor), name, None)
-        setattr(actor, name, _empty(actor, name, type_) if given is None else deepcopy(given))
+        default = getattr(type(actor), name, None)
+        setattr(actor, name, _build_empty_value(actor, name, type_) if default is None else deepcopy(default))
 
 
-def _evaluate(cls: type, name: str, hint: Any) -> Any:
+def _evaluate_annotation(cls: type, name: str, hint: Any) -> Any:
     """The annotation of one field. None if it is not known at run time and therefore not durable."""
     holder = types.SimpleNamespace(__annotations__={name: hint})
-    known = vars(sys.modules[cls.__module__]) if cls.__module__ in sys.modules else {}
+    module_globals = vars(sys.modules[cls.__module__]) if cls.__module__ in sys.modules else {}
     try:
-        return get_type_hints(holder, known, dict(vars(cls)), include_extras=True)[name]
+        return get_type_hints(holder, module_globals, dict(vars(cls)), include_extras=True)[name]
     except Exception as error:
         if "Durable" in str(hint):
             raise TypeError(f"the type of {cls.__qualname__}.{name} must be known at run time: {error}") from error
         return None
 
 
-def _event_types(cls: type) -> dict[str, type] | None:
+def _find_event_types(cls: type) -> dict[str, type] | None:
     apply = getattr(cls, "apply", None)
     if apply is None:
         return None
@@ -72,7 +72,7 @@ def event_name(cls: type) -> str:
     return tag if isinstance(tag, str) else cls.__name__
 
 
-def _empty(actor: Any, name: str, type_: Any) -> Any:
+def _build_empty_value(actor: Any, name: str, type_: Any) -> Any:
     """The value of a field without a default, such as 0 or an empty list."""
     origin = get_origin(type_) or type_
     if origin in (Union, types.UnionType) and type(None) in get_args(type_):

@@ -7,22 +7,22 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from actors.durable.fields import Fields, find_fields
+from actors.durable.fields import DurableFields, find_fields
 
 if TYPE_CHECKING:
     from actors.exit import Exit
 
 
-def prepare(cls: Any, root: type) -> None:
+def prepare_actor_class(cls: Any, root: type) -> None:
     """Wrap the hooks of the actor class ``cls``, a subclass of ``root``, if it has durable fields."""
     if "_durable" not in vars(cls):
         fields = find_fields(cls, root)
         if fields is not None:
-            _wrap(cls, fields)
+            _wrap_lifecycle_hooks(cls, fields)
         cls._durable = fields
 
 
-def _wrap(cls: Any, fields: Fields) -> None:
+def _wrap_lifecycle_hooks(cls: Any, fields: DurableFields) -> None:
     inner_start, inner_stop = cls.start, cls.stop
 
     async def start(self: Any) -> None:

@@ -16,7 +16,7 @@ def state_key(cell: Cell) -> str:
     numbers = cell.parent.keeper.numbers if cell.parent.keeper else {}
     kind, _, number = cell.name.rpartition("-")
     named = not (number.isdecimal() and 0 < int(number) <= numbers.get(kind, 0))
-    key = _in_parent(cell)
+    key = _find_parent_process_key(cell)
     if not named or key == "":
         raise ValueError(f"the state of {cell.path} is stored under its name: give it one")
     if key is not None:
@@ -25,12 +25,12 @@ def state_key(cell: Cell) -> str:
     return cell.path if claims is None or claims.holds(cell) else f"/{cell.system.name}/{cell.path}"
 
 
-def _in_parent(cell: Cell) -> str | None:
+def _find_parent_process_key(cell: Cell) -> str | None:
     """The key in the store of the parent process; empty if there it has no name, None if this is no worker process."""
-    above: Cell | None = cell
-    while above is not None:
-        key = cell.system.state_keys.get(above.path)
+    ancestor: Cell | None = cell
+    while ancestor is not None:
+        key = cell.system.state_keys.get(ancestor.path)
         if key is not None:
-            return key and key + cell.path[len(above.path) :]
-        above = above.parent
+            return key and key + cell.path[len(ancestor.path) :]
+        ancestor = ancestor.parent
     return None

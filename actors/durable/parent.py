@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Sequence
 from typing import Any
 
-from actors.durable.journal import Journal, committed
+from actors.durable.journal import Journal, wait_for_commit
 from actors.durable.store import Change, Stored
 from actors.errors import UNHANDLED, ActorError, Refused, StoreFailed
 from actors.message import Ask
@@ -28,7 +28,7 @@ class Commit(Ask[None], wire_name="actors.durable.parent.Commit"):
     changes: list[Change]
 
 
-async def serve(journal: Journal, message: Any) -> Any:
+async def serve_store_request(journal: Journal, message: Any) -> Any:
     """Do in the parent what its worker process asks for."""
     try:
         match message:
@@ -37,7 +37,7 @@ async def serve(journal: Journal, message: Any) -> Any:
             case Scan(prefix):
                 return await journal.scan(prefix)
             case Commit(changes):
-                waits = [committed(journal.write(change)) for change in changes]
+                waits = [wait_for_commit(journal.write(change)) for change in changes]
                 for failure in await asyncio.gather(*waits):
                     if failure is not None:
                         raise failure
@@ -59,24 +59,24 @@ class ParentStore:
 
     async def load(self, keys: Sequence[str]) -> list[Stored]:
         """The state of each of ``keys`` and the events after it."""
-        found: list[Stored] = await self._ask(Load(list(keys)))
-        return found
+        states: list[Stored] = await self._ask_parent(Load(list(keys)))
+        return states
 
     async def scan(self, prefix: str) -> list[tuple[str, bytes]]:
         """The keys that begin with ``prefix``, in order, with their states."""
-        found: list[tuple[str, bytes]] = await self._ask(Scan(prefix))
-        return found
+        states: list[tuple[str, bytes]] = await self._ask_parent(Scan(prefix))
+        return states
 
     async def commit(self, changes: Sequence[Change]) -> None:
         """Store all ``changes``."""
-        await self._ask(Commit(list(changes)))
+        await self._ask_parent(Commit(list(changes)))
 
     async def close(self) -> None:
         """The parent closes it."""
 
-    async def _ask(self, message: Any) -> Any:
+    async def _ask_parent(self, message: Any) -> Any:
         try:
             return await self._owner.ask(message, timeout=STORE_SECONDS)
         except ActorError as error:
-            why = error.message if isinstance(error, Refused) else str(error)
-            raise StoreFailed("of the parent process", why) from error
+            reason = error.message if isinstance(error, Refused) else str(error)
+            raise StoreFailed("of the parent process", reason) from error

@@ -43,10 +43,11 @@ TRANSIENT = (
 
 
 class PostgresStore:
-    """``System("web-1", store=PostgresStore("postgresql://user@host/db"))``. Needs the package asyncpg.
+    """A shared store in PostgreSQL. Needs the package asyncpg.
 
-    Systems with the same ``schema`` share their actors of keys, and must have different names. The tables are created
-    there. ``lease_seconds`` is the time after which others take over those of a machine that is lost.
+    Use it as ``System("web-1", store=PostgresStore("postgresql://user@host/db"))``. Systems with the same ``schema``
+    share their keyed actors, and must have different names. The tables are created in that schema. ``lease_seconds`` is
+    the time after which other systems take over the actors of a machine that is lost.
     """
 
     def __init__(self, url: str, schema: str = "actors", *, lease_seconds: float = 10.0) -> None:
@@ -70,73 +71,75 @@ class PostgresSession:
         self._schema = f'"{store.schema}"'
         self._node = node
         self._lease = ""
-        self._unsure = False  # a transaction may still be under way
+        self._transaction_in_doubt = False  # a transaction may still be under way
         self._pool: Any = None
 
     # The lease
 
     async def open(self) -> None:
         """Begin a lease. Waits for the end of an earlier one of the same name. Raises ``StoreFailed``."""
-        old, self._lease, lease = self._lease, "", uuid.uuid4().hex
+        old_lease, self._lease, lease = self._lease, "", uuid.uuid4().hex
         loop = asyncio.get_running_loop()
-        end = loop.time() + 1.5 * self.lease_seconds
+        deadline = loop.time() + 1.5 * self.lease_seconds
         try:
             if self._pool is None:
                 seconds = self.lease_seconds / 4
                 self._pool = await asyncpg.create_pool(
                     self._url, min_size=1, max_size=CONNECTIONS, timeout=seconds, command_timeout=seconds
                 )
-                await self._create()
-            while not await self._register(lease, old):
-                if loop.time() >= end:
+                await self._create_tables()
+            while not await self._register_node(lease, old_lease):
+                if loop.time() >= deadline:
                     raise StoreFailed("PostgreSQL", f"another system is called {self._node!r}")
                 await asyncio.sleep(RETRY_SECONDS)
         except FAILURES as error:
-            await self._close()
-            raise StoreFailed("PostgreSQL", _text(error)) from error
+            await self._terminate_pool()
+            raise StoreFailed("PostgreSQL", _format_error(error)) from error
         except BaseException:
-            await self._close()
+            await self._terminate_pool()
             raise
         self._lease = lease
 
-    async def _create(self) -> None:
+    async def _create_tables(self) -> None:
         async with self._pool.acquire() as connection, connection.transaction():
             await connection.execute("SELECT pg_advisory_xact_lock(1094931538)")  # Others may create them, too.
             await connection.execute(TABLES.format(self._schema))
 
-    async def _register(self, lease: str, old: str) -> bool:
-        await self._pool.execute(self._sql("DELETE FROM {0}.nodes WHERE node = $1 AND lease = $2"), self._node, old)
-        await self._expire()
+    async def _register_node(self, lease: str, old_lease: str) -> bool:
+        await self._pool.execute(
+            self._format_sql("DELETE FROM {0}.nodes WHERE node = $1 AND lease = $2"), self._node, old_lease
+        )
+        await self._delete_expired_nodes()
         insert = "INSERT INTO {0}.nodes VALUES ($1, $2, clock_timestamp() + $3 * interval '1 s') ON CONFLICT DO NOTHING"
-        done = await self._pool.execute(self._sql(insert), self._node, lease, self.lease_seconds)
-        return bool(done == "INSERT 0 1")
+        status = await self._pool.execute(self._format_sql(insert), self._node, lease, self.lease_seconds)
+        return bool(status == "INSERT 0 1")
 
-    async def _expire(self) -> None:
+    async def _delete_expired_nodes(self) -> None:
         """Free the keys of the systems whose lease is over."""
-        await self._pool.execute(self._sql("DELETE FROM {0}.nodes WHERE ends < clock_timestamp()"))
+        await self._pool.execute(self._format_sql("DELETE FROM {0}.nodes WHERE ends < clock_timestamp()"))
 
     async def renew(self) -> None:
         """Extend the lease. Raises ``LeaseLost`` if it is over."""
         update = """UPDATE {0}.nodes SET ends = clock_timestamp() + $3 * interval '1 s'
             WHERE node = $1 AND lease = $2 AND ends > clock_timestamp()"""
         try:
-            done = await self._pool.execute(self._sql(update), self._node, self._lease, self.lease_seconds)
+            status = await self._pool.execute(self._format_sql(update), self._node, self._lease, self.lease_seconds)
         except FAILURES as error:
-            raise StoreFailed("PostgreSQL", _text(error)) from error
-        if done != "UPDATE 1":
-            raise self._lost()
+            raise StoreFailed("PostgreSQL", _format_error(error)) from error
+        if status != "UPDATE 1":
+            raise self._build_lease_lost_error()
 
     async def close(self) -> None:
         """End the lease, and with it all claims."""
         lease, self._lease = self._lease, ""
         try:
-            await self._pool.execute(self._sql("DELETE FROM {0}.nodes WHERE lease = $1"), lease)
+            await self._pool.execute(self._format_sql("DELETE FROM {0}.nodes WHERE lease = $1"), lease)
         except FAILURES as error:
-            raise StoreFailed("PostgreSQL", _text(error)) from error
+            raise StoreFailed("PostgreSQL", _format_error(error)) from error
         finally:
-            await self._close()
+            await self._terminate_pool()
 
-    async def _close(self) -> None:
+    async def _terminate_pool(self) -> None:
         pool, self._pool = self._pool, None
         if pool is not None:
             pool.terminate()
@@ -146,34 +149,34 @@ class PostgresSession:
     async def claim(self, keys: Sequence[str], address: str) -> list[Holder]:
         """Take each of ``keys`` that nobody holds. Returns who holds them now."""
 
-        async def claim(connection: Any) -> list[Holder]:
+        async def insert_claims(connection: Any) -> list[Holder]:
             insert = """INSERT INTO {0}.claims SELECT key, $2, $3 FROM unnest($1::text[]) key ORDER BY key
                 ON CONFLICT DO NOTHING"""
-            await connection.execute(self._sql(insert), list(keys), self._node, address)
+            await connection.execute(self._format_sql(insert), list(keys), self._node, address)
             select = "SELECT key, node, address FROM {0}.claims WHERE key = ANY($1::text[])"
-            rows = await connection.fetch(self._sql(select), list(keys))
-            holders = {key: Holder(node, where) for key, node, where in rows}
+            rows = await connection.fetch(self._format_sql(select), list(keys))
+            holders = {key: Holder(node, holder_address) for key, node, holder_address in rows}
             if len(holders) < len(set(keys)):  # A holder ended between the two statements.
                 raise asyncpg.SerializationError("a key was released meanwhile")
             return [holders[key] for key in keys]
 
         try:
-            await self._expire()
+            await self._delete_expired_nodes()
         except FAILURES as error:
-            raise StoreFailed("PostgreSQL", _text(error)) from error
-        return await self._write(claim)
+            raise StoreFailed("PostgreSQL", _format_error(error)) from error
+        return await self._write_under_lease(insert_claims)
 
     async def release(self, keys: Sequence[str]) -> None:
         """Give up claims."""
-        delete = self._sql("DELETE FROM {0}.claims WHERE node = $1 AND key = ANY($2::text[])")
-        await self._write(lambda connection: connection.execute(delete, self._node, list(keys)))
+        delete = self._format_sql("DELETE FROM {0}.claims WHERE node = $1 AND key = ANY($2::text[])")
+        await self._write_under_lease(lambda connection: connection.execute(delete, self._node, list(keys)))
 
     # States
 
     async def load(self, keys: Sequence[str]) -> list[Stored]:
         """The state of each of ``keys`` and the events after it."""
-        states = await self._read("SELECT key, state FROM {0}.states WHERE key = ANY($1::text[])", list(keys))
-        rows = await self._read(
+        states = await self._fetch_rows("SELECT key, state FROM {0}.states WHERE key = ANY($1::text[])", list(keys))
+        rows = await self._fetch_rows(
             "SELECT key, event FROM {0}.events WHERE key = ANY($1::text[]) ORDER BY key, number", list(keys)
         )
         state, events = dict(states), {}  # type: dict[str, bytes], dict[str, list[bytes]]
@@ -184,7 +187,7 @@ class PostgresSession:
     async def scan(self, prefix: str) -> list[tuple[str, bytes]]:
         """The keys that begin with ``prefix``, in order, with their states."""
         select = "SELECT key, state FROM {0}.states WHERE starts_with(key, $1) ORDER BY key"
-        return [(key, state) for key, state in await self._read(select, prefix)]
+        return [(key, state) for key, state in await self._fetch_rows(select, prefix)]
 
     async def commit(self, changes: Sequence[Change]) -> None:
         """Store all ``changes`` in one transaction."""
@@ -196,54 +199,56 @@ class PostgresSession:
             for number, event in enumerate(change.events, change.first)
         ]
 
-        async def commit(connection: Any) -> None:
+        async def write_changes(connection: Any) -> None:
             for table in ("states", "events"):
-                await connection.execute(self._sql(f"DELETE FROM {{0}}.{table} WHERE key = ANY($1::text[])"), replaced)
-            await connection.executemany(self._sql("INSERT INTO {0}.states VALUES ($1, $2)"), states)
+                await connection.execute(
+                    self._format_sql(f"DELETE FROM {{0}}.{table} WHERE key = ANY($1::text[])"), replaced
+                )
+            await connection.executemany(self._format_sql("INSERT INTO {0}.states VALUES ($1, $2)"), states)
             insert = """INSERT INTO {0}.events VALUES ($1, $2, $3)
                 ON CONFLICT (key, number) DO UPDATE SET event = excluded.event"""
-            await connection.executemany(self._sql(insert), events)
+            await connection.executemany(self._format_sql(insert), events)
 
-        await self._write(commit)
+        await self._write_under_lease(write_changes)
 
     # Transactions
 
-    async def _read(self, sql: str, *args: Any) -> list[Any]:
-        if self._unsure:
-            await self._write(lambda connection: asyncio.sleep(0))
+    async def _fetch_rows(self, sql: str, *args: Any) -> list[Any]:
+        if self._transaction_in_doubt:
+            await self._write_under_lease(lambda connection: asyncio.sleep(0))
         try:
-            rows: list[Any] = await self._pool.fetch(self._sql(sql), *args)
+            rows: list[Any] = await self._pool.fetch(self._format_sql(sql), *args)
         except FAILURES as error:
-            raise StoreFailed("PostgreSQL", _text(error)) from error
+            raise StoreFailed("PostgreSQL", _format_error(error)) from error
         return rows
 
-    async def _write(self, work: Callable[[Any], Awaitable[T]]) -> T:
+    async def _write_under_lease(self, work: Callable[[Any], Awaitable[T]]) -> T:
         """Do ``work`` in a transaction under the lease. Repeats it when the connection was lost."""
         lease, loop = self._lease, asyncio.get_running_loop()
-        end = loop.time() + self.lease_seconds
+        deadline = loop.time() + self.lease_seconds
         while lease and lease == self._lease:
             try:
                 async with self._pool.acquire() as connection, connection.transaction():
                     lock = "SELECT 1 FROM {0}.nodes WHERE lease = $1 AND ends > clock_timestamp() FOR UPDATE"
-                    if await connection.fetchval(self._sql(lock), lease) is None:
+                    if await connection.fetchval(self._format_sql(lock), lease) is None:
                         break
                     result = await work(connection)
-                self._unsure = False
+                self._transaction_in_doubt = False
             except FAILURES as error:
-                self._unsure = True
-                if not isinstance(error, TRANSIENT) or loop.time() >= end:
-                    raise StoreFailed("PostgreSQL", _text(error)) from error
+                self._transaction_in_doubt = True
+                if not isinstance(error, TRANSIENT) or loop.time() >= deadline:
+                    raise StoreFailed("PostgreSQL", _format_error(error)) from error
                 await asyncio.sleep(RETRY_SECONDS)
             else:
                 return result
-        raise self._lost()
+        raise self._build_lease_lost_error()
 
-    def _sql(self, statement: str) -> str:
+    def _format_sql(self, statement: str) -> str:
         return statement.format(self._schema)
 
-    def _lost(self) -> LeaseLost:
+    def _build_lease_lost_error(self) -> LeaseLost:
         return LeaseLost("PostgreSQL", f"the lease of {self._node} is over")
 
 
-def _text(error: BaseException) -> str:
+def _format_error(error: BaseException) -> str:
     return str(error) or type(error).__name__

@@ -46,29 +46,29 @@ class SqliteStore:
         if not hasattr(asyncio.get_running_loop(), "wall_time"):  # A loop with virtual time has no threads.
             self._thread = ThreadPoolExecutor(1, f"actors store {self.path}")
         try:
-            await self._call(self._open)
+            await self._run_in_thread(self._open_connection)
         except StoreFailed:
             self._end_thread()
             raise
 
     async def load(self, keys: Sequence[str]) -> list[Stored]:
         """The state of each of ``keys`` and the events after it."""
-        return await self._call(lambda: list(map(self._load, keys)))
+        return await self._run_in_thread(lambda: list(map(self._select_state, keys)))
 
     async def scan(self, prefix: str) -> list[tuple[str, bytes]]:
         """The keys that begin with ``prefix``, in order, with their states."""
-        return await self._call(self._scan, prefix)
+        return await self._run_in_thread(self._select_by_prefix, prefix)
 
     async def commit(self, changes: Sequence[Change]) -> None:
         """Store all ``changes`` in one transaction and wait for the disk."""
-        await self._call(self._commit, changes)
+        await self._run_in_thread(self._write_changes, changes)
 
     async def close(self) -> None:
         """Release the file."""
-        await self._call(self._connection.close)
+        await self._run_in_thread(self._connection.close)
         self._end_thread()
 
-    async def _call(self, function: Callable[..., T], *args: Any) -> T:
+    async def _run_in_thread(self, function: Callable[..., T], *args: Any) -> T:
         try:
             if self._thread is None:
                 return function(*args)
@@ -80,17 +80,17 @@ class SqliteStore:
         if self._thread is not None:
             self._thread.shutdown(wait=False)
 
-    def _open(self) -> None:
+    def _open_connection(self) -> None:
         self._connection = sqlite3.connect(
             self.path, timeout=LOCK_SECONDS, isolation_level=None, check_same_thread=False
         )
         try:
-            self._prepare()
+            self._lock_and_configure()
         except BaseException:
             self._connection.close()
             raise
 
-    def _prepare(self) -> None:
+    def _lock_and_configure(self) -> None:
         run = self._connection.execute
         run("PRAGMA locking_mode = EXCLUSIVE")
         try:
@@ -100,11 +100,11 @@ class SqliteStore:
                 raise StoreFailed(self.path, "another process or system uses it") from error
             raise
         with self._connection:
-            self._migrate()
+            self._migrate_schema()
         run("PRAGMA journal_mode = WAL")
         run("PRAGMA synchronous = FULL")
 
-    def _migrate(self) -> None:
+    def _migrate_schema(self) -> None:
         run = self._connection.execute
         ((application,),) = run("PRAGMA application_id")
         ((version,),) = run("PRAGMA user_version")
@@ -119,31 +119,31 @@ class SqliteStore:
         run(f"PRAGMA application_id = {APPLICATION}")
         run(f"PRAGMA user_version = {VERSION}")
 
-    def _load(self, key: str) -> Stored:
+    def _select_state(self, key: str) -> Stored:
         run = self._connection.execute
         state = run("SELECT state FROM states WHERE key = ?", (key,)).fetchone()
         events = run("SELECT event FROM events WHERE key = ? ORDER BY number", (key,)).fetchall()
         return Stored(state and state[0], [event for (event,) in events])
 
-    def _scan(self, prefix: str) -> list[tuple[str, bytes]]:
+    def _select_by_prefix(self, prefix: str) -> list[tuple[str, bytes]]:
         end = prefix[:-1] + chr(ord(prefix[-1]) + 1) if prefix else chr(sys.maxunicode)
         return self._connection.execute(
             "SELECT key, state FROM states WHERE key >= ? AND key < ? ORDER BY key", (prefix, end)
         ).fetchall()
 
-    def _commit(self, changes: Sequence[Change]) -> None:
+    def _write_changes(self, changes: Sequence[Change]) -> None:
         replaced = [change for change in changes if change.state is not None]
-        kept = [(change.key, change.state) for change in replaced if change.state]
+        states = [(change.key, change.state) for change in replaced if change.state]
         erased = [(change.key,) for change in replaced if not change.state]
         events = [
             (change.key, number, event)
             for change in changes
             for number, event in enumerate(change.events, change.first)
         ]
-        many = self._connection.executemany
+        execute_many = self._connection.executemany
         self._connection.execute("BEGIN IMMEDIATE")
         with self._connection:
-            many("DELETE FROM events WHERE key = ?", [(change.key,) for change in replaced])
-            many("DELETE FROM states WHERE key = ?", erased)
-            many("INSERT OR REPLACE INTO states (key, state) VALUES (?, ?)", kept)
-            many("INSERT OR REPLACE INTO events (key, number, event) VALUES (?, ?, ?)", events)
+            execute_many("DELETE FROM events WHERE key = ?", [(change.key,) for change in replaced])
+            execute_many("DELETE FROM states WHERE key = ?", erased)
+            execute_many("INSERT OR REPLACE INTO states (key, state) VALUES (?, ?)", states)
+            execute_many("INSERT OR REPLACE INTO events (key, number, event) VALUES (?, ?, ?)", events)

@@ -20,8 +20,8 @@ from actors.asks import CYCLE
 from actors.call import read_call
 from actors.cell import Cell
 from actors.remoting import wire
-from actors.remoting.errors import UNREADABLE, Violation
-from actors.remoting.remote_ask import Origin, RemoteAsk
+from actors.remoting.errors import UNREADABLE, ConnectionViolation
+from actors.remoting.remote_ask import AskOrigin, RemoteAsk
 
 if TYPE_CHECKING:
     from actors.codec import Frame
@@ -34,7 +34,7 @@ VERSION = 2
 """The first protocol version with chases."""
 
 
-class Node(Origin, Protocol):
+class ChasePeer(AskOrigin, Protocol):
     """A connected node: ``Peer``."""
 
     related: bool
@@ -43,13 +43,13 @@ class Node(Origin, Protocol):
     def write(self, data: bytes) -> None: ...
 
 
-class Nodes(Protocol):
+class ChasePeers(Protocol):
     """The connected nodes: ``Remoting``."""
 
     @property
-    def peers(self) -> Mapping[str, Node]: ...
+    def peers(self) -> Mapping[str, ChasePeer]: ...
     @property
-    def gateway(self) -> Node | None: ...
+    def gateway(self) -> ChasePeer | None: ...
 
 
 class Chase(msgspec.Struct, frozen=True, array_like=True):
@@ -73,94 +73,96 @@ _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(Chase).decode
 
 
-def begin(system: Runtime, nodes: Nodes, node: str, correlation: int, asker: str | None, target: Cell) -> bool:
+def start_chase(
+    system: Runtime, nodes: ChasePeers, node: str, correlation: int, asker: str | None, target: Cell
+) -> bool:
     """Follow the wait chain of ``target``, which ``asker`` has asked. Returns True if it is a cycle on this node.
 
     ``asker`` is None for an ask from outside of actors, which cannot be part of a cycle.
     """
     if asker is None or target.asking is None:
         return False
-    return _walk(system, nodes, Chase("", node, correlation, asker, [], 0), target)
+    return _follow_wait_chain(system, nodes, Chase("", node, correlation, asker, [], 0), target)
 
 
-def forwarded(system: Runtime, nodes: Nodes, frame: Frame, by: Cell, to: Ref[Any]) -> None:
-    """Record that the asker of ``frame`` now waits for ``to``, because ``by`` forwarded it."""
+def record_forward(system: Runtime, nodes: ChasePeers, frame: Frame, forwarder: Cell, to: Ref[Any]) -> None:
+    """Record that the asker of ``frame`` now waits for ``to``, because ``forwarder`` forwarded it."""
     correlation = read_call(frame[1])[0]
     slot: Any = system.asks.waiting.get(correlation)
-    sender = system.codec.sender(frame[0])
+    sender = system.codec.decode_sender(frame[0])
     if slot is None or sender is None:
         return
     target = system.cell_of(to)
     if isinstance(slot, RemoteAsk):
         slot.peer.forwarded[slot.correlation] = to, correlation
         if target is not None:
-            begin(system, nodes, slot.peer.node, slot.correlation, sender, target)
+            start_chase(system, nodes, slot.peer.node, slot.correlation, sender, target)
         return
     asker = system.cells.get(sender)
-    if asker is not None and asker.asking is by and asker.asked == correlation:
+    if asker is not None and asker.asking is forwarder and asker.asked == correlation:
         asker.asking = target or to
-        if target is not None and begin(system, nodes, system.name, correlation, sender, target):
+        if target is not None and start_chase(system, nodes, system.name, correlation, sender, target):
             asker.asking = None
 
 
-def take(system: Runtime, nodes: Nodes, peer: Node, data: bytes) -> None:
-    """Handle a chase from ``peer``. Raises ``Violation``."""
+def handle_chase(system: Runtime, nodes: ChasePeers, peer: ChasePeer, data: bytes) -> None:
+    """Handle a chase from ``peer``. Raises ``ConnectionViolation``."""
     try:
         chase = _decode(data)
     except UNREADABLE as error:
-        raise Violation("frame", f"expected a chase: {error}") from None
+        raise ConnectionViolation("frame", f"expected a chase: {error}") from None
     if chase.node == system.name:
         slot: Any = system.asks.waiting.get(chase.correlation)
         if slot is None:
             return
         if isinstance(slot, RemoteAsk):
-            chase = _as_it_came(chase, slot)
+            chase = _translate_relayed_chase(chase, slot)
     node, _, path = chase.target.partition("/")
     if node != system.name:
-        _send(nodes, chase, peer)
+        _send_chase(nodes, chase, peer)
         return
     ref = system.ref(path)
     if chase.passed and chase.passed[-1].partition("/")[0] == peer.node and chase.held in peer.forwarded:
-        ref, held = peer.forwarded[chase.held]
-        chase = msgspec.structs.replace(chase, target=ref.address.decode(), held=held)
+        ref, awaited_correlation = peer.forwarded[chase.held]
+        chase = msgspec.structs.replace(chase, target=ref.address.decode(), held=awaited_correlation)
     cell = system.cell_of(ref)
     if cell is not None:
-        _walk(system, nodes, chase, cell)
+        _follow_wait_chain(system, nodes, chase, cell)
     elif ref.node != system.name:
-        _send(nodes, chase, None)
+        _send_chase(nodes, chase, None)
 
 
-def _as_it_came(chase: Chase, slot: RemoteAsk) -> Chase:
+def _translate_relayed_chase(chase: Chase, slot: RemoteAsk) -> Chase:
     """Translate a chase for an ask that another node relayed through this one into that node's identifiers."""
     asker = f"{slot.peer.node}/{chase.asker}"
     target = asker if asker in chase.passed else chase.target  # Only the asker's own node knows whether it still waits.
     return msgspec.structs.replace(chase, node=slot.peer.node, correlation=slot.correlation, target=target)
 
 
-def _walk(system: Runtime, nodes: Nodes, chase: Chase, cell: Cell) -> bool:
+def _follow_wait_chain(system: Runtime, nodes: ChasePeers, chase: Chase, cell: Cell) -> bool:
     """Follow the waiting actors on this node from ``cell`` on. Returns True if the chain ends at the asker."""
     passed = list(chase.passed)
-    here: Any = cell
+    waiter: Any = cell
     last = cell
-    while isinstance(here, Cell):
-        if here.asking is None:
+    while isinstance(waiter, Cell):
+        if waiter.asking is None:
             return False
-        if here.held is None:  # The stand-in of a placed actor is no link of its own.
-            passed.append(f"{system.name}/{here.path}")
-        if chase.node == system.name and here.path == chase.asker and here.asked == chase.correlation:
+        if waiter.held is None:  # The stand-in of a placed actor is no link of its own.
+            passed.append(f"{system.name}/{waiter.path}")
+        if chase.node == system.name and waiter.path == chase.asker and waiter.asked == chase.correlation:
             system.asks.answer(chase.correlation, CYCLE, system.codec.encode_value([passed[-1], *passed]))
             return True
-        last, here = here, here.asking
-    target = here.address.decode()
-    _send(nodes, msgspec.structs.replace(chase, target=target, passed=passed, held=last.asked), None)
+        last, waiter = waiter, waiter.asking
+    target = waiter.address.decode()
+    _send_chase(nodes, msgspec.structs.replace(chase, target=target, passed=passed, held=last.asked), None)
     return False
 
 
-def _send(nodes: Nodes, chase: Chase, source: Node | None) -> None:
+def _send_chase(nodes: ChasePeers, chase: Chase, source: ChasePeer | None) -> None:
     """Send ``chase`` to the node of its target. A chase from ``source`` is relayed between worker processes only."""
     peer = nodes.peers.get(chase.target.partition("/")[0])
     if source is not None and not (source.related and peer is not None and peer.related):
         return
     peer = peer or nodes.gateway
     if peer is not None and peer.alive and peer.version >= VERSION and chase.hops < MAX_HOPS:
-        peer.write(wire.frame(wire.CHASE, _encode(msgspec.structs.replace(chase, hops=chase.hops + 1))))
+        peer.write(wire.encode_frame(wire.CHASE, _encode(msgspec.structs.replace(chase, hops=chase.hops + 1))))

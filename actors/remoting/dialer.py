@@ -6,10 +6,10 @@ import asyncio
 import ssl
 from typing import Any
 
-from actors.lifecycle import settled
+from actors.lifecycle import wait_until_done
 from actors.log import log
-from actors.remoting.connection import Connection
-from actors.remoting.errors import PeerRefused, Unreachable, Violation
+from actors.remoting.connection import NodeConnection
+from actors.remoting.errors import ConnectionViolation, PeerRefused, Unreachable
 from actors.remoting.peer import Peer
 from actors.remoting.remoting import Remoting
 from actors.remoting.security import Security, tls_context
@@ -18,9 +18,10 @@ from actors.supervision import Backoff
 CONNECT_SECONDS = 10.0
 """How long ``connect`` waits for the first connection by default."""
 BACKOFF = Backoff(initial=0.05, maximum=10.0, factor=2.0, jitter=0.5)
-"""Between attempts: finds a restarted node quickly, and spreads the attempts of many nodes by jitter."""
+"""The back-off between attempts: it finds a restarted node quickly, and spreads the attempts of many nodes by
+jitter."""
 TRANSIENT = ("busy", "late", "duplicate", "replaced", "stopped", "lost", "frame")
-"""Refusals after which another attempt may succeed."""
+"""The rejection codes after which another attempt may succeed."""
 
 
 class Dialer:
@@ -31,11 +32,11 @@ class Dialer:
         self._security = security
         self._tls = tls_context(security, server=False)
         self._backoff = backoff
-        self._source = remoting.system.random_for(f"dialer/{address}")
+        self._random_source = remoting.system.random_for(f"dialer/{address}")
         self._attempt = 0
         self._failure: Exception | None = None
         self._connected: asyncio.Future[None] = remoting.loop.create_future()
-        self._task = remoting.system.create_task(self._run(), f"dial {address}")
+        self._task = remoting.system.create_task(self._keep_connected(), f"dial {address}")
         self.address = address
         self.node = ""
         remoting.dialers[self] = None
@@ -47,7 +48,7 @@ class Dialer:
 
     async def connected(self, seconds: float) -> None:
         """Wait for the first connection. Raises ``Unreachable`` and ``PeerRefused``."""
-        if not await settled(self._remoting.clock, seconds, [self._connected]):
+        if not await wait_until_done(self._remoting.clock, seconds, [self._connected]):
             raise Unreachable(self.address, seconds, str(self._failure or "no answer"))
         error = self._connected.exception()
         if error is not None:
@@ -58,64 +59,66 @@ class Dialer:
         self._task.cancel()
         peer = self.peer
         if peer is not None:
-            peer.connection.close(Violation("stopped", f"{self._remoting.system.name} ends the connection"))
-        await settled(self._remoting.clock, 1.0, [self._task])
+            peer.connection.close(ConnectionViolation("stopped", f"{self._remoting.system.name} ends the connection"))
+        await wait_until_done(self._remoting.clock, 1.0, [self._task])
         self._remoting.dialers.pop(self, None)
         if not self._connected.done():
             self._connected.cancel()
 
-    async def _run(self) -> None:
+    async def _keep_connected(self) -> None:
         while True:
             peer = self.peer
             if peer is not None:  # also if the other side dialled
                 await asyncio.shield(peer.connection.ended)
-            elif await self._dial():
+            elif await self._dial_once():
                 self._attempt = 0
             else:
-                await self._remoting.clock.sleep(self._backoff.seconds(self._attempt, self._source))
+                await self._remoting.clock.sleep(self._backoff.seconds(self._attempt, self._random_source))
                 self._attempt += 1
 
-    async def _dial(self) -> bool:
+    async def _dial_once(self) -> bool:
         """Try to connect once. Returns whether there is a connection now."""
         remoting = self._remoting
-        connection = Connection(remoting, self._security, dialer=True)
+        connection = NodeConnection(remoting, self._security, dialer=True)
         try:
             async with asyncio.timeout(remoting.limits.handshake_seconds):
                 await remoting.network.connect(self.address, lambda: connection, self._tls)
         except ssl.SSLError as error:
-            self._refused("certificate", str(error))
+            self._record_rejection("certificate", str(error))
             return False
         except (OSError, TimeoutError) as error:
-            self._failed(error)
+            self._record_failure(error)
             return False
         outcomes: list[asyncio.Future[Any]] = [connection.opened, connection.ended]
         await asyncio.wait(outcomes, return_when=asyncio.FIRST_COMPLETED)
         if connection.peer is None:
-            return self._not_opened(connection)
+            return self._handle_failed_handshake(connection)
         self.node = connection.peer.node
         if not self._connected.done():
             self._connected.set_result(None)
         return True
 
-    def _not_opened(self, connection: Connection) -> bool:
-        reason = connection.ended.result() or Violation("lost", "the connection was closed during the handshake")
-        peer = connection.session.known
+    def _handle_failed_handshake(self, connection: NodeConnection) -> bool:
+        reason = connection.ended.result() or ConnectionViolation(
+            "lost", "the connection was closed during the handshake"
+        )
+        peer = connection.session.unverified_peer
         if reason.code == "duplicate" and peer is not None and peer.node in self._remoting.peers:
             self.node = peer.node
             if not self._connected.done():
                 self._connected.set_result(None)
             return True
-        self._refused(reason.code, reason.text)
+        self._record_rejection(reason.code, reason.text)
         return False
 
-    def _refused(self, code: str, text: str) -> None:
+    def _record_rejection(self, code: str, text: str) -> None:
         error = PeerRefused(self.address, code, text)
-        self._failed(error)
+        self._record_failure(error)
         if not self._connected.done() and code not in TRANSIENT:
             self._connected.set_exception(error)
             self._connected.exception()  # Marks the exception as retrieved, in case nobody waits.
 
-    def _failed(self, error: Exception) -> None:
+    def _record_failure(self, error: Exception) -> None:
         """Log the first of several equal failures."""
         if self._failure is None or type(error) is not type(self._failure):
             log.warning("no connection", address=self.address, error=str(error))

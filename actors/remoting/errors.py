@@ -54,7 +54,7 @@ class FrameTooLarge(ActorError):
         return f"{self.message} takes {self.size} bytes, expected at most {self.limit}"
 
 
-class Violation(Exception):
+class ConnectionViolation(Exception):
     """The reason why a connection ended.
 
     ``code``: one of ``PeerRefused``, or frame, credit, silence, slow, lost, duplicate, replaced, stopped.

@@ -18,7 +18,7 @@ from enum import Enum
 import msgspec
 
 from actors.remoting import wire
-from actors.remoting.errors import UNREADABLE, Violation
+from actors.remoting.errors import UNREADABLE, ConnectionViolation
 from actors.remoting.limits import MAX_NAME_CHARACTERS
 from actors.remoting.security import Prover
 
@@ -47,16 +47,16 @@ class Hello(msgspec.Struct, frozen=True, array_like=True):
     """The largest frame that this node accepts, in bytes."""
 
 
-class Refusal(msgspec.Struct, frozen=True, array_like=True):
+class CloseReason(msgspec.Struct, frozen=True, array_like=True):
     code: str
     text: str
 
 
-class Farewell(Violation):
+class ClosedByPeer(ConnectionViolation):
     """The other side ended the connection and gave a reason; it did not break the protocol."""
 
 
-class Stage(Enum):
+class HandshakeStep(Enum):
     HELLO = "hello"
     """Waiting for the other side's hello."""
     PROOF = "proof"
@@ -68,85 +68,89 @@ class Handshake:
 
     def __init__(self, hello: Hello, prover: Prover, *, dialer: bool) -> None:
         self._hello = hello
-        self._own = msgspec.msgpack.encode(hello)
+        self._encoded_hello = msgspec.msgpack.encode(hello)
         self._prover = prover
         self._role, self._other_role = (DIALER, ACCEPTOR) if dialer else (ACCEPTOR, DIALER)
         self._dialer = dialer
         self._transcript = b""
-        self.stage = Stage.HELLO
+        self.stage = HandshakeStep.HELLO
         self.peer: Hello | None = None
 
     def begin(self) -> bytes:
         """The dialer's first frame; nothing for the acceptor."""
-        return wire.frame(wire.HELLO, self._own) if self._dialer else b""
+        return wire.encode_frame(wire.HELLO, self._encoded_hello) if self._dialer else b""
 
     def receive(self, kind: int, payload: bytes) -> bytes:
-        """Handle one frame and return the reply. The handshake may then be complete. Raises ``Violation``."""
+        """Handle one frame and return the reply. The handshake may then be complete. Raises ``ConnectionViolation``."""
         if kind == wire.REFUSE:
-            refusal = decode_refusal(payload)
-            raise Farewell(refusal.code, refusal.text)
-        if kind == wire.HELLO and self.stage is Stage.HELLO:
-            return self._greeted(payload)
-        if kind == wire.PROOF and self.stage is Stage.PROOF:
-            return self._proved(payload)
-        raise Violation("malformed", f"expected a {self.stage.value}, found a frame of kind {kind}")
+            reason = decode_close_reason(payload)
+            raise ClosedByPeer(reason.code, reason.text)
+        if kind == wire.HELLO and self.stage is HandshakeStep.HELLO:
+            return self._handle_hello(payload)
+        if kind == wire.PROOF and self.stage is HandshakeStep.PROOF:
+            return self._handle_proof(payload)
+        raise ConnectionViolation("malformed", f"expected a {self.stage.value}, found a frame of kind {kind}")
 
-    def _greeted(self, payload: bytes) -> bytes:
-        self.peer = self._judge(payload)
-        first, second = (self._own, payload) if self._dialer else (payload, self._own)
+    def _handle_hello(self, payload: bytes) -> bytes:
+        self.peer = self._validate_hello(payload)
+        first, second = (self._encoded_hello, payload) if self._dialer else (payload, self._encoded_hello)
         self._transcript = LENGTHS.pack(len(first), len(second)) + first + second
-        self.stage = Stage.PROOF
+        self.stage = HandshakeStep.PROOF
         if self._dialer:
-            return wire.frame(wire.PROOF, self._prover.prove(self._role, self._transcript))
-        return wire.frame(wire.HELLO, self._own)
+            return wire.encode_frame(wire.PROOF, self._prover.prove(self._role, self._transcript))
+        return wire.encode_frame(wire.HELLO, self._encoded_hello)
 
-    def _judge(self, payload: bytes) -> Hello:
-        """Decode and check the other side's hello. Raises ``Violation`` if the nodes do not fit together."""
+    def _validate_hello(self, payload: bytes) -> Hello:
+        """Decode and check the other side's hello. Raises ``ConnectionViolation`` if the nodes do not fit together."""
         try:
             hello = _hello_decoder.decode(payload)
         except UNREADABLE as error:
-            raise Violation(
+            raise ConnectionViolation(
                 "malformed", f"expected the hello of an actor node, found something else: {error}"
             ) from None
         if hello.magic != MAGIC or len(hello.nonce) != NONCE_BYTES or hello.window < 1 or hello.frame < 1:
-            raise Violation("malformed", "expected the hello of an actor node, found something else")
+            raise ConnectionViolation("malformed", "expected the hello of an actor node, found something else")
         if hello.highest < LOWEST_VERSION or hello.lowest > HIGHEST_VERSION:
             expected = f"{LOWEST_VERSION} to {HIGHEST_VERSION}"
-            raise Violation("version", f"expected protocol version {expected}, found {hello.lowest} to {hello.highest}")
+            raise ConnectionViolation(
+                "version", f"expected protocol version {expected}, found {hello.lowest} to {hello.highest}"
+            )
         if hello.method != self._prover.method:
-            raise Violation("method", f"expected a proof by {self._prover.method}, found {hello.method[:32]!r}")
-        if not name_fits(hello.node) or hello.node == self._hello.node:
-            raise Violation(
+            raise ConnectionViolation(
+                "method", f"expected a proof by {self._prover.method}, found {hello.method[:32]!r}"
+            )
+        if not is_valid_node_name(hello.node) or hello.node == self._hello.node:
+            raise ConnectionViolation(
                 "name", f"expected another node's name than {self._hello.node!r}, found {hello.node[:64]!r}"
             )
         return hello
 
-    def _proved(self, payload: bytes) -> bytes:
+    def _handle_proof(self, payload: bytes) -> bytes:
         assert self.peer is not None, "a proof is awaited after a hello only"
         self._prover.check(self._other_role, self._transcript, self.peer.node, payload)
-        self.stage = Stage.DONE
+        self.stage = HandshakeStep.DONE
         if self._dialer:
             return b""
-        return wire.frame(wire.PROOF, self._prover.prove(self._role, self._transcript))
+        return wire.encode_frame(wire.PROOF, self._prover.prove(self._role, self._transcript))
 
 
 LENGTHS = struct.Struct(">II")
 _hello_decoder = msgspec.msgpack.Decoder(Hello)
-_refusal_decoder = msgspec.msgpack.Decoder(Refusal)
+_close_reason_decoder = msgspec.msgpack.Decoder(CloseReason)
 
 
-def decode_refusal(payload: bytes) -> Refusal:
+def decode_close_reason(payload: bytes) -> CloseReason:
     try:
-        return _refusal_decoder.decode(payload)
+        return _close_reason_decoder.decode(payload)
     except UNREADABLE:
-        return Refusal("malformed", "a farewell that cannot be read")
+        return CloseReason("malformed", "a farewell that cannot be read")
 
 
-def refuse(kind: int, code: str, text: str) -> bytes:
+def encode_close_frame(kind: int, code: str, text: str) -> bytes:
     """Encode a ``REFUSE`` or ``GOODBYE`` frame."""
-    return wire.frame(kind, msgspec.msgpack.encode(Refusal(code, text[:512])))
+    return wire.encode_frame(kind, msgspec.msgpack.encode(CloseReason(code, text[:512])))
 
 
-def name_fits(name: str) -> bool:
+def is_valid_node_name(name: str) -> bool:
     """Whether ``name`` is a valid node name. It precedes the first slash of an address."""
     return 0 < len(name) <= MAX_NAME_CHARACTERS and "/" not in name and name.isprintable()

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import Protocol
 from urllib.parse import urlsplit
 
-Make = Callable[[], asyncio.Protocol]
+ProtocolFactory = Callable[[], asyncio.Protocol]
 BACKLOG = 128
 """Incoming connections that the operating system queues."""
 TLS_SECONDS = 5.0
@@ -27,16 +27,16 @@ class Listener(Protocol):
 class Network(Protocol):
     """Creates connections: reliable, ordered byte streams."""
 
-    async def listen(self, address: str, make: Make, tls: ssl.SSLContext | None) -> Listener:
+    async def listen(self, address: str, make: ProtocolFactory, tls: ssl.SSLContext | None) -> Listener:
         """Accept connections at ``address`` and call ``make`` for the protocol of each. Raises ``OSError``."""
         ...
 
-    async def connect(self, address: str, make: Make, tls: ssl.SSLContext | None) -> None:
+    async def connect(self, address: str, make: ProtocolFactory, tls: ssl.SSLContext | None) -> None:
         """Connect the protocol created by ``make`` to ``address``. Raises ``OSError``."""
         ...
 
 
-def split(address: str) -> tuple[str, int] | str:
+def parse_address(address: str) -> tuple[str, int] | str:
     """Split ``tcp://host:port`` into host and port; an IPv6 host is in brackets.
 
     Of ``unix:///path`` return the path.
@@ -61,31 +61,31 @@ class SocketListener:
 class SocketNetwork:
     """TCP and Unix sockets of the running event loop."""
 
-    async def listen(self, address: str, make: Make, tls: ssl.SSLContext | None) -> Listener:
-        place = split(address)
+    async def listen(self, address: str, make: ProtocolFactory, tls: ssl.SSLContext | None) -> Listener:
+        endpoint = parse_address(address)
         loop = asyncio.get_running_loop()
-        if isinstance(place, str):
+        if isinstance(endpoint, str):
             server = await loop.create_unix_server(
-                make, place, ssl=tls, backlog=BACKLOG, ssl_handshake_timeout=_seconds(tls)
+                make, endpoint, ssl=tls, backlog=BACKLOG, ssl_handshake_timeout=_get_tls_timeout(tls)
             )
-            os.chmod(place, 0o600)
+            os.chmod(endpoint, 0o600)
             return SocketListener(server, address)
-        host, port = place
+        host, port = endpoint
         server = await loop.create_server(
-            make, host, port, ssl=tls, backlog=BACKLOG, ssl_handshake_timeout=_seconds(tls)
+            make, host, port, ssl=tls, backlog=BACKLOG, ssl_handshake_timeout=_get_tls_timeout(tls)
         )
         port = server.sockets[0].getsockname()[1]
         return SocketListener(server, f"tcp://{f'[{host}]' if ':' in host else host}:{port}")
 
-    async def connect(self, address: str, make: Make, tls: ssl.SSLContext | None) -> None:
-        place = split(address)
+    async def connect(self, address: str, make: ProtocolFactory, tls: ssl.SSLContext | None) -> None:
+        endpoint = parse_address(address)
         loop = asyncio.get_running_loop()
         name = "" if tls is not None else None  # The handshake checks node names instead.
-        if isinstance(place, str):
-            await loop.create_unix_connection(make, place, ssl=tls, server_hostname=name)
+        if isinstance(endpoint, str):
+            await loop.create_unix_connection(make, endpoint, ssl=tls, server_hostname=name)
         else:
-            await loop.create_connection(make, *place, ssl=tls, server_hostname=name)
+            await loop.create_connection(make, *endpoint, ssl=tls, server_hostname=name)
 
 
-def _seconds(tls: ssl.SSLContext | None) -> float | None:
+def _get_tls_timeout(tls: ssl.SSLContext | None) -> float | None:
     return None if tls is None else TLS_SECONDS

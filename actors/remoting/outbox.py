@@ -9,7 +9,7 @@ from typing import Any
 
 from actors.remoting.limits import Limits
 
-Waiting = tuple[bytes, bool, "asyncio.Future[bool]", "asyncio.Future[Any] | None"]
+WaitingSender = tuple[bytes, bool, "asyncio.Future[bool]", "asyncio.Future[Any] | None"]
 
 
 class Outbox:
@@ -24,7 +24,7 @@ class Outbox:
         self.count = 0
         self.size = 0
         """In bytes."""
-        self.waiting: deque[Waiting] = deque()
+        self.waiting: deque[WaitingSender] = deque()
 
     @property
     def capacity(self) -> int:
@@ -43,17 +43,17 @@ class Outbox:
         data = (self._urgent or self._normal).popleft()
         self.count -= 1
         self.size -= len(data)
-        self._admit()
+        self._admit_waiting_senders()
         return data
 
-    def _admit(self) -> None:
+    def _admit_waiting_senders(self) -> None:
         while self.waiting:
             data, urgent, room, asker = self.waiting[0]
-            gone = room.done() or (asker is not None and asker.done())
-            if not gone and not self.has_room():
+            gave_up = room.done() or (asker is not None and asker.done())
+            if not gave_up and not self.has_room():
                 return
             self.waiting.popleft()
-            if not gone:
+            if not gave_up:
                 self.put(data, urgent)
                 room.set_result(True)
 

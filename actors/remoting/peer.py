@@ -17,19 +17,19 @@ from actors.exit import MISSING, SYSTEM_STOPS
 from actors.mailbox import Policy
 from actors.ref import Ref
 from actors.remoting import chase, wire
-from actors.remoting.errors import DISCONNECTED, UNREADABLE, FrameTooLarge, Violation
-from actors.remoting.handshake import HIGHEST_VERSION, Farewell, Hello
+from actors.remoting.errors import DISCONNECTED, UNREADABLE, ConnectionViolation, FrameTooLarge
+from actors.remoting.handshake import HIGHEST_VERSION, ClosedByPeer, Hello
 from actors.remoting.limits import MAX_KNOWN_PATHS, MAX_OPEN_ASKS, WRITE_BYTES, Limits
 from actors.remoting.outbox import Outbox
-from actors.remoting.remote_ask import RemoteAsk, Room
+from actors.remoting.remote_ask import RemoteAsk, RemoteSenderSlot
 from actors.remoting.session import Event
 from actors.remoting.statistics import PeerStatistics
-from actors.remoting.watches import WatchedTable, Watching
+from actors.remoting.watches import IncomingWatches, OutgoingWatches
 from actors.trace import Trace
 
 if TYPE_CHECKING:
     from actors.cell import Cell
-    from actors.remoting.connection import Connection
+    from actors.remoting.connection import NodeConnection
     from actors.runtime import Runtime
 
 STATUSES = (OK, REFUSED, DOWN, TIMEOUT, FULL, CYCLE)
@@ -42,7 +42,7 @@ class Peer:
     """The node at the other end of an open connection, until the connection ends."""
 
     def __init__(
-        self, system: Runtime, nodes: chase.Nodes, limits: Limits, connection: Connection, hello: Hello
+        self, system: Runtime, nodes: chase.ChasePeers, limits: Limits, connection: NodeConnection, hello: Hello
     ) -> None:
         self._system = system
         self._nodes = nodes
@@ -61,10 +61,11 @@ class Peer:
         """The largest frame that both sides accept."""
         self.asked: dict[int, Ref[Any]] = {}
         """Unanswered asks of local actors to this peer, by correlation ID."""
-        self.held: dict[int, Frame] = {}
-        """Those to actors of keys, which go to the next holder if the peer stops before it handles them."""
-        self.watching = Watching(connection)
-        self.watched = WatchedTable(connection)
+        self.redeliverable_frames: dict[int, Frame] = {}
+        """The frames of pending asks to keyed actors, which go to the next holder if the peer stops before it handles
+        them."""
+        self.watching = OutgoingWatches(connection)
+        self.watched = IncomingWatches(connection)
         self.forwarded: dict[int, tuple[Ref[Any], int]] = {}
         """Asks of the peer that were forwarded: the new receiver and the local correlation ID."""
         self.open_asks = 0
@@ -100,7 +101,7 @@ class Peer:
             outbox.put(data, urgent)
             return True
         if not may_wait:
-            self._undelivered(data, "full")
+            self._report_undelivered(data, "full")
             return False
         room: asyncio.Future[bool] = self._system.loop.create_future()
         outbox.waiting.append((data, urgent, room, asker))
@@ -113,13 +114,13 @@ class Peer:
     def withdraw(self, correlation: int) -> None:
         """Tell the peer that nobody waits for this ask any more. It is ignored if the ask still waits for credit."""
         if self.alive and self.version >= WITHDRAW_VERSION:
-            self.connection.write(wire.watch(wire.WITHDRAW, correlation))
+            self.connection.write(wire.encode_watch(wire.WITHDRAW, correlation))
 
-    def soon(self, function: Callable[[Any], object], argument: Any) -> None:
+    def call_soon(self, function: Callable[[Any], object], argument: Any) -> None:
         """Call ``function`` in the next turn of the event loop, as a future calls its callbacks."""
         self._system.loop.call_soon(function, argument, context=self._system.context)
 
-    def pump(self) -> None:
+    def send_queued(self) -> None:
         """Send waiting messages while there is credit."""
         session, outbox, connection = self._session, self._outbox, self.connection
         while outbox.count and session.credit > 0 and not connection.paused:
@@ -127,8 +128,8 @@ class Peer:
             session.credit -= len(data)
             connection.write(data)
 
-    def answered(self, correlation: int, ask: OpenAsk | None, status: int, body: bytes) -> None:
-        """Send the answer to an ask of the peer, which may be a timeout."""
+    def complete_ask(self, correlation: int, ask: OpenAsk | None, status: int, body: bytes) -> None:
+        """Send the reply to an ask of the peer, which may be a timeout."""
         self.open_asks -= 1
         self._slots.pop(correlation, None)
         if self.forwarded:
@@ -136,79 +137,81 @@ class Peer:
         if ask is not None:
             self._system.asks.close(ask)
         if self.alive:
-            self._reply(status, correlation, body)
+            self._send_reply(status, correlation, body)
 
-    def _reply(self, status: int, correlation: int, body: bytes) -> None:
+    def _send_reply(self, status: int, correlation: int, body: bytes) -> None:
         if len(body) + wire.REPLY_HEAD.size > self.frame_bytes:
-            status, body = self._too_large(f"the reply takes {len(body)} bytes, expected at most {self.frame_bytes}")
+            status, body = self._build_too_large_reply(
+                f"the reply takes {len(body)} bytes, expected at most {self.frame_bytes}"
+            )
         elif len(body) > WRITE_BYTES and (unread := self.connection.unread) + len(body) > self._unread_bytes and unread:
             text = f"{self.node} has {unread} bytes of other messages to read before this reply"
             status, body = REFUSED, self._system.codec.encode_value(("busy", text, None))
         elif status == TOO_LARGE:  # The protocol has no such status.
-            status, body = self._too_large(str(FrameTooLarge(*self._system.codec.decode_value(body))))
+            status, body = self._build_too_large_reply(str(FrameTooLarge(*self._system.codec.decode_value(body))))
         elif status == CYCLE and self.version < chase.VERSION:
             paths = " -> ".join(self._system.codec.decode_value(body))
             status, body = REFUSED, self._system.codec.encode_value(("cycle", paths, None))
-        self.connection.write(wire.reply(status, correlation, body))
+        self.connection.write(wire.encode_reply(status, correlation, body))
 
-    def _too_large(self, text: str) -> tuple[int, bytes]:
+    def _build_too_large_reply(self, text: str) -> tuple[int, bytes]:
         return REFUSED, self._system.codec.encode_value(("too large", text, None))
 
     # Receiving
 
-    def take(self, events: list[Event]) -> None:
-        """Handle events of the session, until one ends the connection. Raises ``Violation``."""
+    def handle_events(self, events: list[Event]) -> None:
+        """Handle events of the session, until one ends the connection. Raises ``ConnectionViolation``."""
         refs, routes = self._refs, self._system.codec.routes
-        known = b""  # the last envelope: the actor recognizes it faster than an equal one
-        taken = 0
+        last_envelope = b""  # the last envelope: the actor recognizes it faster than an equal one
+        consumed_bytes = 0
         for event in events:
             if event[0] == wire.TELL:
                 _, urgent, path, envelope, trace, body, size = event
                 ref = refs.get(path)
                 cell = None if ref is None or urgent or trace else ref._cell
                 if cell is not None and len(cell.box.normal) < cell.box.limit:
-                    if envelope != known:
-                        known = envelope if envelope in routes else b""
-                    if known:
-                        cell.box.normal.append((known, PLAIN, body))
+                    if envelope != last_envelope:
+                        last_envelope = envelope if envelope in routes else b""
+                    if last_envelope:
+                        cell.box.normal.append((last_envelope, PLAIN, body))
                         if not cell.scheduled:
                             cell.schedule()
-                        taken += size
+                        consumed_bytes += size
                         continue
-                self._told(urgent, path, envelope, trace, body, size)
+                self._handle_tell(urgent, path, envelope, trace, body, size)
             else:
-                self._take_other(event)
+                self._handle_non_tell_event(event)
             if not self.alive:
                 return
-        if taken:
-            self._session.consumed(taken)
+        if consumed_bytes:
+            self._session.return_credit(consumed_bytes)
 
-    def _take_other(self, event: Event) -> None:
+    def _handle_non_tell_event(self, event: Event) -> None:
         match event[0]:
             case wire.REPLY:
-                self._replied(*event[1:])
+                self._handle_reply(*event[1:])
             case wire.ASK:
-                self._was_asked(*event[1:])
+                self._handle_ask(*event[1:])
             case wire.CREDIT:
-                self.pump()
+                self.send_queued()
             case wire.WATCH:
-                self._was_watched(*event[1:])
+                self._handle_watch(*event[1:])
             case wire.UNWATCH:
                 self.watched.remove(event[1])
             case wire.DOWN:
-                self.watching.ended(*event[1:])
+                self.watching.handle_down(*event[1:])
             case wire.WITHDRAW:
-                self._withdrawn(event[1])
+                self._handle_withdraw(event[1])
             case wire.CHASE:
-                chase.take(self._system, self._nodes, self, event[1])
+                chase.handle_chase(self._system, self._nodes, self, event[1])
             case wire.GOODBYE:
-                self.connection.dismissed(Farewell(*event[1:]))
+                self.connection.on_goodbye(ClosedByPeer(*event[1:]))
 
-    def _told(self, urgent: int, path: bytes, envelope: bytes, trace: bytes, body: bytes, size: int) -> None:
+    def _handle_tell(self, urgent: int, path: bytes, envelope: bytes, trace: bytes, body: bytes, size: int) -> None:
         call = PLAIN if not trace else encode_call((0, 0.0, self._read_trace(trace)))
-        self._deliver(path, (envelope, call, body), bool(urgent), size, None)
+        self._deliver_frame(path, (envelope, call, body), bool(urgent), size, None)
 
-    def _was_asked(
+    def _handle_ask(
         self,
         urgent: int,
         path: bytes,
@@ -220,22 +223,24 @@ class Peer:
         seconds: float,
     ) -> None:
         if self.open_asks >= MAX_OPEN_ASKS:
-            self._session.consumed(size)
-            self._reply(FULL, correlation, self._system.codec.encode_value((self._system.name, MAX_OPEN_ASKS)))
+            self._session.return_credit(size)
+            self._send_reply(FULL, correlation, self._system.codec.encode_value((self._system.name, MAX_OPEN_ASKS)))
             return
         self.open_asks += 1
         slot = self._slots[correlation] = RemoteAsk(self, correlation)
-        ask = slot.ask = self._system.asks.open(_coarse(seconds), self._read_trace(trace) if trace else None, slot)
-        self._deliver(path, (envelope, ask[1], body), bool(urgent), size, slot)
+        ask = slot.ask = self._system.asks.open(
+            _round_up_timeout(seconds), self._read_trace(trace) if trace else None, slot
+        )
+        self._deliver_frame(path, (envelope, ask[1], body), bool(urgent), size, slot)
 
-    def _withdrawn(self, correlation: int) -> None:
+    def _handle_withdraw(self, correlation: int) -> None:
         """End an ask of the peer as its deadline would, also on the node to which it was forwarded."""
         slot = self._slots.get(correlation)
         if slot is not None and slot.ask is not None:
             self._system.asks.answer(slot.ask[0], TIMEOUT, b"")
             self._system.asks.withdraw(slot.ask[0])
 
-    def _deliver(self, path: bytes, frame: Frame, urgent: bool, size: int, asker: RemoteAsk | None) -> None:
+    def _deliver_frame(self, path: bytes, frame: Frame, urgent: bool, size: int, asker: RemoteAsk | None) -> None:
         """Put a frame into a mailbox.
 
         Its credit is returned when the mailbox has taken it or it became a dead letter.
@@ -243,11 +248,11 @@ class Peer:
         system = self._system
         ref = self._refs.get(path)
         if ref is None:
-            ref = self._find(path)
+            ref = self._resolve_path(path)
             if ref.node != system.name:
-                self._relay(ref, frame, urgent, size)
+                self._relay_frame(ref, frame, urgent, size)
                 return
-        route = system.codec.routes.get(frame[0]) or self._route(frame[0])
+        route = system.codec.routes.get(frame[0]) or self._resolve_route(frame[0])
         cell = system.cells.get(ref.path)
         waits = False
         if cell is None or cell.closed:
@@ -260,7 +265,7 @@ class Peer:
             system.undecodable(cell, frame, route, TypeError("unknown"))
         else:
             try:
-                waits = self._put(cell, frame, urgent, size, asker)
+                waits = self._put_in_mailbox(cell, frame, urgent, size, asker)
             except MailboxFull:
                 system.dead_letters.publish(ref.path, frame, "full")
             except FrameTooLarge as error:
@@ -268,62 +273,67 @@ class Peer:
             except UNREADABLE as error:  # A full mailbox with keys decodes the message.
                 system.undecodable(cell, frame, route, error)
             if asker is not None and cell.asking is not None:
-                chase.begin(system, self._nodes, self.node, asker.correlation, system.codec.sender(frame[0]), cell)
+                chase.start_chase(
+                    system, self._nodes, self.node, asker.correlation, system.codec.decode_sender(frame[0]), cell
+                )
         if not waits:
-            self._session.consumed(size)
+            self._session.return_credit(size)
 
-    def _relay(self, ref: Ref[Any], frame: Frame, urgent: bool, size: int) -> None:
+    def _relay_frame(self, ref: Ref[Any], frame: Frame, urgent: bool, size: int) -> None:
         """Relay a message to another node. Its credit is returned when it has been sent on or became a dead letter."""
-        taken = ref.deliver(frame, urgent)
-        if taken is True or taken is False:
-            self._session.consumed(size)
+        accepted = ref.deliver(frame, urgent)
+        if accepted is True or accepted is False:
+            self._session.return_credit(size)
         else:
-            taken.add_done_callback(lambda _: self.consumed_late(size))
+            accepted.add_done_callback(lambda _: self.return_delayed_credit(size))
 
-    def _put(self, cell: Cell, frame: Frame, urgent: bool, size: int, asker: RemoteAsk | None) -> bool:
-        """Returns True if the frame waits for room in a full mailbox. Raises ``MailboxFull``."""
+    def _put_in_mailbox(self, cell: Cell, frame: Frame, urgent: bool, size: int, asker: RemoteAsk | None) -> bool:
+        """Put a frame into the mailbox of ``cell``. Returns True if the frame waits for room in a full mailbox.
+
+        Raises ``MailboxFull``.
+        """
         box = cell.box
-        if box.overflow.policy is not Policy.WAIT or not box.full(urgent):
+        if box.overflow.policy is not Policy.WAIT or not box.is_full(urgent):
             cell.put(frame, None, urgent, True, cast(Any, asker))
             return False
-        room = Room(self, size)
+        room = RemoteSenderSlot(self, size)
         if asker is not None:
             asker.room = room
         cell.wait_for_room(frame, urgent, room, asker)
         return True
 
-    def consumed_late(self, size: int) -> None:
+    def return_delayed_credit(self, size: int) -> None:
         """Return the credit of a message that waited for room."""
         if self.alive:
-            self._session.consumed(size)
-            self.connection.say()
+            self._session.return_credit(size)
+            self.connection.send_session_output()
 
-    def _replied(self, status: int, correlation: int, body: bytes) -> None:
+    def _handle_reply(self, status: int, correlation: int, body: bytes) -> None:
         if status not in STATUSES:
-            raise Violation("frame", f"expected the status of a reply, found {status}")
+            raise ConnectionViolation("frame", f"expected the status of a reply, found {status}")
         ref = self.asked.pop(correlation, None)
         if ref is None:
             return  # The reply is late.
-        frame = self.held.pop(correlation, None) if self.held else None
+        frame = self.redeliverable_frames.pop(correlation, None) if self.redeliverable_frames else None
         if frame is not None and status == DOWN and self._system.codec.decode_value(body)[1:3] == UNHANDLED:
             self._system.ref(ref.path).deliver(frame, isinstance(frame, UrgentFrame))
         else:
             self._system.asks.answer(correlation, status, body)
 
-    def _was_watched(self, number: int, path: bytes) -> None:
+    def _handle_watch(self, number: int, path: bytes) -> None:
         """Watch an actor for the peer. An empty path stands for this node: its end is that of the connection."""
         if path:
-            self.watched.add(number, self._find(path))
+            self.watched.add(number, self._resolve_path(path))
 
-    def _find(self, path: bytes) -> Ref[Any]:
+    def _resolve_path(self, path: bytes) -> Ref[Any]:
         """The local ref for a path or registered name."""
         try:
             name = path.decode()
         except UnicodeDecodeError:
-            raise Violation("frame", f"expected the path of an actor, found {path[:32]!r}") from None
+            raise ConnectionViolation("frame", f"expected the path of an actor, found {path[:32]!r}") from None
         system = self._system
         if path.startswith(wire.FOREIGN):
-            return self._foreign(name)
+            return self._resolve_foreign_path(name)
         cell = system.cells.get(name)
         if cell is None:
             return system.whereis(name) or Ref(system, name)
@@ -332,7 +342,7 @@ class Peer:
         self._refs[path] = cell.ref
         return cell.ref
 
-    def _foreign(self, name: str) -> Ref[Any]:
+    def _resolve_foreign_path(self, name: str) -> Ref[Any]:
         """The ref of an actor on another node. Relays only between worker processes of this node."""
         node, _, path = name.removeprefix("/").partition("/")
         other = self._nodes.peers.get(node)
@@ -340,46 +350,48 @@ class Peer:
             return Ref(self._system, name)  # There is no such path, as it begins with a slash.
         return self._system.ref(path, node)
 
-    def _route(self, envelope: bytes) -> Route:
+    def _resolve_route(self, envelope: bytes) -> Route:
         try:
-            return self._system.codec.route(envelope)
+            return self._system.codec.resolve_route(envelope)
         except Exception as error:
-            raise Violation("frame", f"expected the envelope of a message, found {envelope[:32]!r}") from error
+            raise ConnectionViolation(
+                "frame", f"expected the envelope of a message, found {envelope[:32]!r}"
+            ) from error
 
     def _read_trace(self, packed: bytes) -> Trace:
         try:
             return _decode_trace(packed)
         except UNREADABLE as error:
-            raise Violation("frame", f"expected a trace: {error}") from None
+            raise ConnectionViolation("frame", f"expected a trace: {error}") from None
 
     # Disconnecting
 
-    def lost(self, violation: Violation | None) -> None:
+    def on_disconnected(self, violation: ConnectionViolation | None) -> None:
         """The connection has ended: answer pending asks, report unsent messages, and notify watchers."""
         self.alive = False
         text = f"the connection to {self.node} is over: {violation or 'it was closed'}"
-        self.held.clear()
-        asked, self.asked = self.asked, {}
-        for correlation, ref in asked.items():
+        self.redeliverable_frames.clear()
+        pending_asks, self.asked = self.asked, {}
+        for correlation, ref in pending_asks.items():
             body = self._system.codec.encode_value((ref.path, DISCONNECTED, text, False))
             self._system.asks.answer(correlation, DOWN, body)
         for data in self._outbox.drain():
-            self._undelivered(data, DISCONNECTED)
+            self._report_undelivered(data, DISCONNECTED)
         for slot in self._slots.values():
-            slot.call_back()
-        self.watching.lost(text)
-        self.watched.lost()
+            slot.run_callbacks()
+        self.watching.notify_disconnected(text)
+        self.watched.remove_all()
 
-    def _undelivered(self, data: bytes, reason: str) -> None:
+    def _report_undelivered(self, data: bytes, reason: str) -> None:
         """Report an unsent message as a dead letter and answer its asker."""
-        path, envelope, body, correlation = wire.read_mail(data)
+        path, envelope, body, correlation = wire.decode_message_frame(data)
         if correlation and self.asked.pop(correlation, None) is not None:
-            answer = self._system.codec.encode_value((path, self._outbox.capacity))
-            self._system.asks.answer(correlation, FULL, answer)
+            reply = self._system.codec.encode_value((path, self._outbox.capacity))
+            self._system.asks.answer(correlation, FULL, reply)
         self._system.dead_letters.publish(f"{self.node}/{path}", (envelope, PLAIN, body), reason)
 
 
-def _coarse(seconds: float) -> float:
+def _round_up_timeout(seconds: float) -> float:
     """Round a timeout up.
 
     Asks with equal timeouts share a timer, while forwarded ones have arbitrary remaining times.

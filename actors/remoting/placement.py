@@ -19,16 +19,16 @@ from typing import TYPE_CHECKING, Any
 from actors import lifecycle
 from actors.actor import Actor
 from actors.cell import State
-from actors.codec import Frame, size_of
-from actors.drain import handled_if_idle
+from actors.codec import Frame, frame_size
+from actors.drain import count_handled_if_idle
 from actors.errors import ActorError, AskTimeout, MailboxFull, NameTaken, Refused, StartFailed
 from actors.exit import CRASHED, MISSING, NORMAL, SHUTDOWN, Exit
-from actors.keeper import Keeper
+from actors.keeper import RestartManager
 from actors.message import Ask, Turn, find_class_name
 from actors.ref import Down, Ref
 from actors.remoting.errors import FrameTooLarge
 from actors.remoting.wire import ASK_HEAD
-from actors.supervision import Restart, restarts_after
+from actors.supervision import Restart, should_restart_after
 
 if TYPE_CHECKING:
     from actors.cell import Cell
@@ -40,9 +40,9 @@ PLACE_SECONDS = 60.0
 CONNECT_SECONDS = 30.0
 """How long to wait for a node that is restarting before the start fails."""
 REMOVE_SECONDS = 5.0
-AHEAD = 256
+MAX_BURST = 256
 """Most messages in a burst of a stand-in. It sends a second one before the actor has taken the first."""
-AHEAD_SECONDS = 0.02
+BURST_SECONDS = 0.02
 """The time in which the actor should be able to take them, since no urgent message can overtake them meanwhile."""
 TURN_SECONDS = 60.0
 """After this time without a sign the stand-in asks again whether the actor has taken its messages."""
@@ -111,12 +111,12 @@ def find_factory(name: str) -> Any:
     """Import what ``module:name`` refers to. Raises ``NotImportable``."""
     module, _, path = name.partition(":")
     try:
-        found: Any = importlib.import_module(module)
+        target: Any = importlib.import_module(module)
         for part in path.split("."):
-            found = getattr(found, part)
+            target = getattr(target, part)
     except (ImportError, AttributeError, ValueError) as error:
         raise NotImportable(name, str(error)) from error
-    return found
+    return target
 
 
 class Placed(Actor):
@@ -127,7 +127,7 @@ class Placed(Actor):
         self._factory = factory if isinstance(factory, str) else import_name(factory)
         self._args = args
         self._actor: Ref[Any] | None = None
-        self._ahead = self._left = 1  # messages of this burst, in all and from now on
+        self._burst_size = self._burst_remaining = 1  # messages of this burst, in all and from now on
         self._bursts = 0  # sent, but not taken yet
 
     async def start(self) -> None:
@@ -136,7 +136,13 @@ class Placed(Actor):
         spawner = system.ref(SPAWNER, self._node)
         spec = cell.spec
         place = Place(
-            self.context.ref, self._factory, list(self._args), spec.restart, spec.stop_seconds, spec.later, _key(cell)
+            self.context.ref,
+            self._factory,
+            list(self._args),
+            spec.restart,
+            spec.stop_seconds,
+            spec.later,
+            _find_state_key(cell),
         )
         try:
             self._actor = await spawner.ask(place, timeout=PLACE_SECONDS)
@@ -146,25 +152,27 @@ class Placed(Actor):
             text = f"the node {self._node!r} runs no actors of others; only nodes started by spawn_node do"
             raise Refused("not placed", text) from None
         self.context.watch(self._actor)
-        early = await spawner.ask(HowEnded(self.context.ref))
-        if early is not None:  # It had messages of its predecessor and ended before it was watched.
-            missed = Down(self._actor, early.reason, early.error)
-            cell.signal(lambda _: self._ended(missed))
-        room = peer.frame_bytes - ASK_HEAD.size - len(self._actor.path.encode())
-        cell.box.check_all(lambda frame: _check_size(system.codec.route(frame[0]).type_name, frame, room))
+        early_exit = await spawner.ask(HowEnded(self.context.ref))
+        if early_exit is not None:  # It had messages of its predecessor and ended before it was watched.
+            missed = Down(self._actor, early_exit.reason, early_exit.error)
+            cell.signal(lambda _: self._on_placed_actor_down(missed))
+        size_limit = peer.frame_bytes - ASK_HEAD.size - len(self._actor.path.encode())
+        cell.box.set_frame_check(
+            lambda frame: _check_size(system.codec.resolve_route(frame[0]).type_name, frame, size_limit)
+        )
 
     async def receive(self, message: Any) -> Any:
         if isinstance(message, Down) and message.ref == self._actor:
-            self._ended(message)
+            self._on_placed_actor_down(message)
             return None
         assert self._actor is not None, "mail is handled after the start"
-        self._left -= 1
-        if not self._left:
+        self._burst_remaining -= 1
+        if not self._burst_remaining:
             self._bursts += 1
-            self._left = self._ahead
-            if self._ahead == 1 or self._bursts == 2:
+            self._burst_remaining = self._burst_size
+            if self._burst_size == 1 or self._bursts == 2:
                 self.context._cell.pause(self._actor)
-            self.context.task(self._follow(self._actor), "follow")
+            self.context.task(self._await_burst_and_resize(self._actor), "follow")
         return self.context.forward(self._actor)
 
     async def stop(self, exit: Exit) -> None:
@@ -179,34 +187,37 @@ class Placed(Actor):
             self.context.log.warning("a placed actor was not told to stop", node=self._node, error=str(error))
 
     async def _handled_there(self, seconds: float) -> int | None:
-        """For ``drain``. The question arrives after the messages that were forwarded."""
+        """Ask the other node how many messages the actor has handled, for ``drain``; None if the actor is busy.
+
+        The question arrives after the messages that were forwarded.
+        """
         return await self.context.system.ref(SPAWNER, self._node).ask(HowBusy(self.context.ref), seconds)
 
-    async def _follow(self, actor: Ref[Any]) -> None:
+    async def _await_burst_and_resize(self, actor: Ref[Any]) -> None:
         """Wait until the actor has taken all messages so far, and decide how many to send in the next burst."""
         cell, clock = self.context._cell, self.context.clock
-        begun = clock.monotonic()
-        while not await _had_turn(actor):
-            await clock.sleep(AHEAD_SECONDS)
+        started_at = clock.monotonic()
+        while not await _wait_for_turn(actor):
+            await clock.sleep(BURST_SECONDS)
         if not len(cell.box):
-            self._ahead = 1
-        elif clock.monotonic() - begun < AHEAD_SECONDS:
-            self._ahead = min(2 * self._ahead, AHEAD)
+            self._burst_size = 1
+        elif clock.monotonic() - started_at < BURST_SECONDS:
+            self._burst_size = min(2 * self._burst_size, MAX_BURST)
         else:
-            self._ahead = max(1, self._ahead // 2)
+            self._burst_size = max(1, self._burst_size // 2)
         self._bursts -= 1
         if cell.held is not None:
-            self._left = self._ahead
+            self._burst_remaining = self._burst_size
             cell.resume()
 
-    def _ended(self, down: Down) -> None:
+    def _on_placed_actor_down(self, down: Down) -> None:
         """End this instance as the placed actor ended."""
         self._actor = None
         reason = NORMAL if down.reason == NORMAL else CRASHED
         self.context.end(Exit(reason, f"it ended on {self._node}: {down.reason} {down.message}".rstrip()))
 
 
-def _key(cell: Cell) -> str:
+def _find_state_key(cell: Cell) -> str:
     if cell.system.journal is None:
         return ""
     from actors.durable.key import state_key  # needed only with a store
@@ -217,7 +228,7 @@ def _key(cell: Cell) -> str:
         return ""
 
 
-async def _had_turn(actor: Ref[Any]) -> bool:
+async def _wait_for_turn(actor: Ref[Any]) -> bool:
     """Wait until ``actor`` has taken all messages sent to it before. Returns False if that is not known."""
     try:
         await actor.ask(Turn(), timeout=TURN_SECONDS)
@@ -227,34 +238,36 @@ async def _had_turn(actor: Ref[Any]) -> bool:
 
 
 def _check_size(message: str, frame: Frame, limit: int) -> None:
-    size = size_of(frame)
+    size = frame_size(frame)
     if size > limit:
         raise FrameTooLarge(find_class_name(message), size, limit)
 
 
-class Shelf(Keeper):
+class PlacedActorManager(RestartManager):
     """The placed actors of a node. Their stand-ins decide about restarts; meanwhile their mailboxes are kept here."""
 
     __slots__ = ()
 
     def ended(self, cell: Cell, exit_: Exit) -> None:
         """Clean up after an instance."""
-        cell.notify_watchers(exit_, restarts_after(cell.spec.restart, exit_) and not cell.stop_ordered)
-        self._recovery(cell).task = self._begin(lifecycle.dismantle(cell, exit_), cell.path)
+        cell.notify_watchers(exit_, should_restart_after(cell.spec.restart, exit_) and not cell.stop_ordered)
+        self._get_restart_state(cell).task = self._start_repair_task(
+            lifecycle.tear_down_instance(cell, exit_), cell.path
+        )
 
-    async def rest(self, cell: Cell) -> None:
+    async def suspend_actor(self, cell: Cell) -> None:
         """End the instance, if there is one, and keep the mailbox."""
-        await self.end_restart(cell)
+        await self.finish_pending_restart(cell)
         if cell.state is State.RUNNING:
             exit_ = Exit(SHUTDOWN, "its stand-in ended")
             cell.become_ended()
             cell.exit = exit_
             cell.notify_watchers(exit_, True)
-            await lifecycle.dismantle(cell, exit_)
+            await lifecycle.tear_down_instance(cell, exit_)
 
-    async def start_next(self, cell: Cell) -> None:
+    async def resume_actor(self, cell: Cell) -> None:
         """Start the next instance. Raises ``StartFailed``."""
-        failure = await self._start_again(cell, cell.exit or Exit(SHUTDOWN))
+        failure = await self._start_next_instance(cell, cell.exit or Exit(SHUTDOWN))
         if failure is not None:
             raise StartFailed(cell.path, failure.error)
 
@@ -267,73 +280,73 @@ class Spawner(Actor):
     """
 
     def __init__(self, leading: asyncio.Future[tuple[Any, ...]]) -> None:
-        self._leading = leading
+        self._leading_args = leading
         self._placed: dict[str, Ref[Any]] = {}  # by address of the stand-in
         self._locks: dict[str, asyncio.Lock] = {}
 
     async def start(self) -> None:
-        self._shelf = Shelf(self.context._cell)
+        self._placed_manager = PlacedActorManager(self.context._cell)
 
     async def receive(self, message: Any) -> Any:
         match message:
             case Ready():
-                return self.context.later(self._ready(), "ready")
+                return self.context.later(self._wait_for_setup(), "ready")
             case Place(owner):
-                return self.context.later(self._in_turn(owner, self._place(message)), "place")
+                return self.context.later(self._run_serialized(owner, self._place_actor(message)), "place")
             case HowEnded(owner):
-                cell = self._cell_for(owner)
+                cell = self._find_placed_cell(owner)
                 return None if cell is None or cell.state is State.RUNNING else cell.exit
             case HowBusy(owner):
-                cell = self._cell_for(owner)
+                cell = self._find_placed_cell(owner)
                 if self.context.system.remoting.sending():
                     return None
-                return 0 if cell is None else handled_if_idle(cell)
+                return 0 if cell is None else count_handled_if_idle(cell)
             case Remove(owner):
-                return self.context.later(self._in_turn(owner, self._rest(owner)), "rest")
+                return self.context.later(self._run_serialized(owner, self._suspend_placed_actor(owner)), "rest")
             case Down(owner, _):
                 if message.restarting:
                     self.context.watch(owner)
                 else:
-                    self.context.task(self._in_turn(owner, self._remove(owner)), "remove")
+                    self.context.task(self._run_serialized(owner, self._remove_placed_actor(owner)), "remove")
         return None
 
     async def on_child_exit(self, child: Ref[Any], exit: Exit) -> None:
         """Does nothing: the stand-in watches the actor."""
 
-    async def _ready(self) -> None:
-        await asyncio.shield(self._leading)
+    async def _wait_for_setup(self) -> None:
+        await asyncio.shield(self._leading_args)
 
-    async def _in_turn(self, owner: Ref[Any], work: Coroutine[Any, Any, Any]) -> Any:
+    async def _run_serialized(self, owner: Ref[Any], work: Coroutine[Any, Any, Any]) -> Any:
         """Do ``work`` after what was begun earlier for the same owner."""
         async with self._locks.setdefault(owner.address.decode(), asyncio.Lock()):
             return await work
 
-    async def _place(self, message: Place) -> Ref[Any]:
-        leading = await asyncio.shield(self._leading)
+    async def _place_actor(self, message: Place) -> Ref[Any]:
+        leading_args = await asyncio.shield(self._leading_args)
         try:
-            cell = self._cell_for(message.owner)
+            cell = self._find_placed_cell(message.owner)
             if cell is None:
-                ref = await self._spawn(message, leading)
+                ref = await self._spawn_placed_actor(message, leading_args)
             else:
-                await self._shelf.rest(cell)
-                await self._shelf.start_next(cell)
+                await self._placed_manager.suspend_actor(cell)
+                await self._placed_manager.resume_actor(cell)
                 ref = cell.ref
         except (StartFailed, NotImportable, NameTaken) as error:
             raise Refused("not placed", str(error)) from error
         self.context.watch(message.owner)
         return ref
 
-    def _cell_for(self, owner: Ref[Any]) -> Cell | None:
+    def _find_placed_cell(self, owner: Ref[Any]) -> Cell | None:
         ref = self._placed.get(owner.address.decode())
         return None if ref is None else self.context.system.cell_of(ref)
 
-    async def _spawn(self, message: Place, leading: tuple[Any, ...]) -> Ref[Any]:
+    async def _spawn_placed_actor(self, message: Place, leading_args: tuple[Any, ...]) -> Ref[Any]:
         owner = message.owner
         name = f"{owner.node}.{owner.path}".replace("/", ".")
         self.context.system.state_keys[f"{self.context.path}/{name}"] = message.state
         ref = self._placed[owner.address.decode()] = await self.context.spawn(
             find_factory(message.factory),
-            *leading,
+            *leading_args,
             *message.args,
             name=name,
             restart=message.restart,
@@ -342,15 +355,15 @@ class Spawner(Actor):
         )
         return ref
 
-    async def _rest(self, owner: Ref[Any]) -> None:
-        cell = self._cell_for(owner)
+    async def _suspend_placed_actor(self, owner: Ref[Any]) -> None:
+        cell = self._find_placed_cell(owner)
         if cell is not None:
-            await self._shelf.rest(cell)
+            await self._placed_manager.suspend_actor(cell)
             journal = self.context.system.journal
             if journal is not None:
                 await journal.flush()  # The parent may close the connection next.
 
-    async def _remove(self, owner: Ref[Any]) -> None:
+    async def _remove_placed_actor(self, owner: Ref[Any]) -> None:
         address = owner.address.decode()
         self._locks.pop(address, None)
         ref = self._placed.pop(address, None)

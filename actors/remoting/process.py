@@ -16,9 +16,9 @@ import msgspec
 from actors.actor import Actor
 from actors.errors import ActorError
 from actors.exit import Exit
-from actors.lifecycle import settled
+from actors.lifecycle import wait_until_done
 from actors.ref import Down
-from actors.remoting.errors import Violation
+from actors.remoting.errors import ConnectionViolation
 from actors.remoting.limits import Limits
 from actors.remoting.peer import Peer
 from actors.remoting.placement import SPAWNER, Ready, import_name
@@ -29,7 +29,7 @@ START_SECONDS = 30.0
 STOP_SECONDS = 4.0
 """Time for the actors of the process to stop before it is killed."""
 KILL_SECONDS = 1.0
-ERRORS = 2
+STDERR_DESCRIPTOR = 2
 """File descriptor for the worker's standard output: the standard error of this process."""
 
 
@@ -45,7 +45,7 @@ BOOT = "; ".join(
 lists of processes stay readable."""
 
 
-class Settings(msgspec.Struct, frozen=True):
+class WorkerSettings(msgspec.Struct, frozen=True):
     """Sent by the parent as JSON on the first line of standard input."""
 
     name: str
@@ -94,32 +94,34 @@ class NodeProcess(Actor):
 
     async def start(self) -> None:
         if self.context.system.journal is not None:
-            from actors.durable.parent import serve  # needed only with a store
+            from actors.durable.parent import serve_store_request  # needed only with a store
 
-            self._serve = serve
-        mine, theirs = socket.socketpair()
+            self._serve = serve_store_request
+        parent_socket, child_socket = socket.socketpair()
         secret = Secret(secrets.token_bytes(32))
-        with theirs:
+        with child_socket:
             self._process = await asyncio.create_subprocess_exec(
                 *(sys.executable, "-c", BOOT, "\n".join(str(path) or os.getcwd() for path in sys.path)),
                 stdin=asyncio.subprocess.PIPE,
-                stdout=ERRORS,
-                pass_fds=[theirs.fileno()],
+                stdout=STDERR_DESCRIPTOR,
+                pass_fds=[child_socket.fileno()],
                 start_new_session=True,  # Ctrl-C in the terminal interrupts the parent only.
             )
-            await self._tell_settings(self._process, secret, theirs.fileno())
+            await self._write_settings(self._process, secret, child_socket.fileno())
         system = self.context.system
         try:
             async with asyncio.timeout(START_SECONDS):
-                self._peer = await system.remoting.adopt(mine, secret, dialer=False, patience=START_SECONDS)
+                self._peer = await system.remoting.adopt(parent_socket, secret, dialer=False, patience=START_SECONDS)
                 if self._peer is not None:
                     self._peer.related = True
                     await system.ref(SPAWNER, self._name).ask(Ready(), timeout=START_SECONDS)
         except (TimeoutError, Down) as error:
-            raise NodeDied(self._name, f"did not begin: {error}; {await self._status(self._process)}") from None
+            raise NodeDied(
+                self._name, f"did not begin: {error}; {await self._describe_exit_status(self._process)}"
+            ) from None
         if self._peer is None:
-            raise NodeDied(self._name, f"did not connect; {await self._status(self._process)}")
-        self.context.task(self._guard(self._process, self._peer), "guard the process")
+            raise NodeDied(self._name, f"did not connect; {await self._describe_exit_status(self._process)}")
+        self.context.task(self._crash_when_disconnected(self._process, self._peer), "guard the process")
 
     async def receive(self, message: Any) -> Any:
         """Handles what the process wants of this system's store."""
@@ -134,21 +136,21 @@ class NodeProcess(Actor):
         clock = self.context.clock
         alive = self._peer is not None and self._peer.alive
         if self._peer is not None:
-            self._peer.connection.close(Violation("stopped", f"{self._peer.node} is not needed any more"))
+            self._peer.connection.close(ConnectionViolation("stopped", f"{self._peer.node} is not needed any more"))
         ended = asyncio.ensure_future(process.wait())
-        if self._peer is None or not alive or not await settled(clock, STOP_SECONDS, [ended]):
+        if self._peer is None or not alive or not await wait_until_done(clock, STOP_SECONDS, [ended]):
             with contextlib.suppress(ProcessLookupError):
                 process.kill()
-            await settled(clock, KILL_SECONDS, [ended])
+            await wait_until_done(clock, KILL_SECONDS, [ended])
         if process.stdin is not None:
             process.stdin.close()
 
-    async def _tell_settings(self, process: asyncio.subprocess.Process, secret: Secret, descriptor: int) -> None:
+    async def _write_settings(self, process: asyncio.subprocess.Process, secret: Secret, descriptor: int) -> None:
         system = self.context.system
         loop = self._loop or ("uvloop" if type(system.loop).__module__.startswith("uvloop") else "asyncio")
         args = system.codec.encode_value(list(self._args))
         store = "" if self._serve is None else self.context.path
-        settings = Settings(
+        settings = WorkerSettings(
             self._name, system.name, secret.key, descriptor, loop, self._setup, args, system.remoting.limits, store
         )
         assert process.stdin is not None, "it was asked for"
@@ -157,16 +159,18 @@ class NodeProcess(Actor):
         with contextlib.suppress(BrokenPipeError, ConnectionResetError):
             await process.stdin.drain()
 
-    async def _guard(self, process: asyncio.subprocess.Process, peer: Peer) -> None:
+    async def _crash_when_disconnected(self, process: asyncio.subprocess.Process, peer: Peer) -> None:
         """Crash this actor when the connection ends, whether or not the process still runs."""
         await asyncio.shield(peer.connection.ended)
-        raise NodeDied(self._name, f"is lost: {peer.connection.ended.result()}; {await self._status(process)}")
+        raise NodeDied(
+            self._name, f"is lost: {peer.connection.ended.result()}; {await self._describe_exit_status(process)}"
+        )
 
-    async def _status(self, process: asyncio.subprocess.Process) -> str:
+    async def _describe_exit_status(self, process: asyncio.subprocess.Process) -> str:
         """Describe how the process ended, waiting briefly in case it is about to."""
         ending = asyncio.ensure_future(process.wait())
         try:
-            if await settled(self.context.clock, KILL_SECONDS, [ending]):
+            if await wait_until_done(self.context.clock, KILL_SECONDS, [ending]):
                 return f"its status is {ending.result()}"
             return "it is still running"
         finally:

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from actors import current
 from actors.asks import DOWN
 from actors.call import PLAIN, read_call
-from actors.codec import body_of
+from actors.codec import contiguous_body
 from actors.errors import Refused
-from actors.message import Asked, Told
+from actors.message import AskOf, TellOf
 from actors.ref import DEFAULT_ASK_SECONDS, Down, Ref
 from actors.remoting import wire
 from actors.remoting.errors import DISCONNECTED, UNREADABLE, FrameTooLarge
@@ -30,36 +30,36 @@ R = TypeVar("R")
 class RemoteRef(Ref[P]):
     """The address of an actor on another node. Each message uses the connection that exists when it is sent."""
 
-    __slots__ = ("_node", "_packed", "_peer", "_remoting")
+    __slots__ = ("_encoded_path", "_node", "_peer", "_remoting")
 
     def __init__(self, system: Runtime, remoting: Remoting, node: str, path: str) -> None:
         super().__init__(system, path)
         self._remoting = remoting
         self._node = node
-        self._packed = path.encode()
+        self._encoded_path = path.encode()
         self._peer: Peer | None = None
 
     @property
     def node(self) -> str:
         return self._node
 
-    async def tell(self, message: Told[P], *, urgent: bool = False) -> None:
+    async def tell(self, message: TellOf[P], *, urgent: bool = False) -> None:
         """Send ``message``. Waits only while the node has no credit left and the outbox is full.
 
         Without a connection the message becomes a dead letter. Raises ``Unpackable`` and ``FrameTooLarge``.
         """
-        taken = self._send(message, urgent, True)
-        if taken is not True and taken is not False:
-            await taken
+        accepted = self._send_tell_to_peer(message, urgent, True)
+        if accepted is not True and accepted is not False:
+            await accepted
 
-    def tell_nowait(self, message: Told[P], *, urgent: bool = False) -> bool:
-        return self._send(message, urgent, False) is True
+    def tell_nowait(self, message: TellOf[P], *, urgent: bool = False) -> bool:
+        return self._send_tell_to_peer(message, urgent, False) is True
 
     def hand(self, message: Any) -> bool:
         """Like ``tell_nowait``: a message to another node is copied in any case."""
         return self.tell_nowait(message)
 
-    async def ask(self, message: Asked[P, R], timeout: float = DEFAULT_ASK_SECONDS, *, urgent: bool = False) -> R:
+    async def ask(self, message: AskOf[P, R], timeout: float = DEFAULT_ASK_SECONDS, *, urgent: bool = False) -> R:
         """Ask as on the same node. Raises ``Down(reason="disconnected")`` without a connection or when it is lost.
 
         ``AskCycle`` is also raised for cycles over several nodes, when the ask that closes the cycle arrives.
@@ -69,29 +69,29 @@ class RemoteRef(Ref[P]):
         peer = self._peer
         if peer is None or not peer.alive:
             peer = self._find_peer()
-        envelope = self._envelope(message, sender)
+        envelope = self._get_envelope(message, sender)
         trace = current.current_cause()
         if trace is None and sender is None and system.spans is not None:
             trace = system.spans.current()
         codec = system.codec
         body = codec.encode(message)
         if peer is None:
-            self._undelivered((envelope, PLAIN, body))
+            self._report_undelivered((envelope, PLAIN, body))
             raise Down(self, DISCONNECTED, f"there is no connection to {self._node}")
         call = system.asks.open(timeout, None)
         correlation, _, future, _ = call
-        serial = sender is not None and current.handling(sender)
+        in_handler = sender is not None and current.is_in_handler(sender)
         try:
-            packed = b"" if trace is None else codec.encode_raw(trace)
-            data = wire.ask(urgent, self._packed, envelope, packed, body, correlation, timeout)
+            encoded_trace = b"" if trace is None else codec.encode_raw(trace)
+            data = wire.encode_ask(urgent, self._encoded_path, envelope, encoded_trace, body, correlation, timeout)
             self._check_size(peer, message, data)
             peer.asked[correlation] = self
-            if serial:
+            if in_handler:
                 sender.asking, sender.asked = self, correlation  # type: ignore[union-attr]
             peer.send(data, urgent, True, future)
-            status, answer = await future
+            status, reply_body = await future
         finally:
-            if serial:
+            if in_handler:
                 sender.asking = None  # type: ignore[union-attr]
             system.asks.close(call)
             peer.asked.pop(correlation, None)
@@ -99,31 +99,31 @@ class RemoteRef(Ref[P]):
             if status == 0:
                 cls: Any = type(message)
                 try:
-                    reply: R = codec.reply_decoder(cls)(answer)
-                except UNREADABLE as unfit:
-                    raise self._misfit(cls, answer, unfit) from None
+                    reply: R = codec.get_reply_decoder(cls)(reply_body)
+                except UNREADABLE as decode_error:
+                    raise self._build_reply_mismatch_error(cls, reply_body, decode_error) from None
                 return reply
-            error = self._error(status, answer, type(message).__qualname__, timeout)
+            error = self._build_ask_error(status, reply_body, type(message).__qualname__, timeout)
         except UNREADABLE as mismatch:
             error = Refused("undecodable", f"{self._node} answered something else than expected: {mismatch}")
         raise error
 
     def deliver(self, frame: Frame, urgent: bool = False) -> asyncio.Future[bool] | bool:
-        """Send an encoded frame on. The answer to an ask returns through this node."""
+        """Send an encoded frame on. The reply to an ask returns through this node."""
         correlation, deadline, trace = read_call(frame[1])
         peer = self._find_peer()
         if peer is None:
-            answer = (self.path, DISCONNECTED, f"there is no connection to {self._node}", False)
-            self._system.asks.answer(correlation, DOWN, self._system.codec.encode_value(answer))
-            self._undelivered((frame[0], PLAIN, frame[2]))
+            down_fields = (self.path, DISCONNECTED, f"there is no connection to {self._node}", False)
+            self._system.asks.answer(correlation, DOWN, self._system.codec.encode_value(down_fields))
+            self._report_undelivered((frame[0], PLAIN, frame[2]))
             return False
-        body = body_of(frame)
-        packed = b"" if trace is None else self._system.codec.encode_raw(trace)
+        body = contiguous_body(frame)
+        encoded_trace = b"" if trace is None else self._system.codec.encode_raw(trace)
         if correlation:
             seconds = max(0.0, deadline - self._system.clock.monotonic())
-            data = wire.ask(urgent, self._packed, frame[0], packed, body, correlation, seconds)
+            data = wire.encode_ask(urgent, self._encoded_path, frame[0], encoded_trace, body, correlation, seconds)
         else:
-            data = wire.tell(urgent, self._packed, frame[0], packed, body)
+            data = wire.encode_tell(urgent, self._encoded_path, frame[0], encoded_trace, body)
         if len(data) > peer.frame_bytes:
             self._system.too_large(self.path, frame, len(data), peer.frame_bytes)
             return False
@@ -136,19 +136,19 @@ class RemoteRef(Ref[P]):
         if peer is None:
             watcher.hear(Down(self, DISCONNECTED, f"there is no connection to {self._node}"))
         else:
-            peer.watching.add(self._packed, self, watcher)
+            peer.watching.add(self._encoded_path, self, watcher)
 
     def unwatch(self, watcher: Watcher) -> None:
         peer = self._find_peer()
         if peer is not None:
-            peer.watching.remove(self._packed, watcher)
+            peer.watching.remove(self._encoded_path, watcher)
 
     def check_cycle(self, sender: Cell) -> None:
         """Does nothing: chases detect cycles over several nodes after the message is sent."""
 
-    def _send(self, message: Any, urgent: bool, may_wait: bool) -> asyncio.Future[bool] | bool:
+    def _send_tell_to_peer(self, message: Any, urgent: bool, may_wait: bool) -> asyncio.Future[bool] | bool:
         if get_ident() != self._system.thread:
-            return self._post_from_thread(message, urgent, may_wait)
+            return self._send_tell_from_thread(message, urgent, may_wait)
         peer = self._peer
         if peer is None or not peer.alive:
             peer = self._find_peer()
@@ -157,17 +157,17 @@ class RemoteRef(Ref[P]):
         table = system.envelopes if sender is None else sender.envelopes
         envelope = table.get(type(message))
         if envelope is None:
-            envelope = self._envelope(message, sender)
+            envelope = self._get_envelope(message, sender)
         codec = system.codec
         body = codec.encode(message)
         trace = current.current_cause()
         if trace is None and sender is None and system.spans is not None:
             trace = system.spans.current()
         if peer is None:
-            self._undelivered((envelope, PLAIN, body))
+            self._report_undelivered((envelope, PLAIN, body))
             return False
-        packed = b"" if trace is None else codec.encode_raw(trace)
-        data = wire.tell(urgent, self._packed, envelope, packed, body)
+        encoded_trace = b"" if trace is None else codec.encode_raw(trace)
+        data = wire.encode_tell(urgent, self._encoded_path, envelope, encoded_trace, body)
         if len(data) > peer.frame_bytes:
             self._check_size(peer, message, data)
         return peer.send(data, urgent, may_wait, None)
@@ -176,24 +176,24 @@ class RemoteRef(Ref[P]):
         if len(data) > peer.frame_bytes:
             raise FrameTooLarge(type(message).__qualname__, len(data), peer.frame_bytes)
 
-    def _error(self, status: int, body: bytes, message: str, seconds: float) -> Exception:
+    def _build_ask_error(self, status: int, body: bytes, message: str, seconds: float) -> Exception:
         if status == DOWN:
             _, reason, text, restarting = self._system.codec.decode_value(body)
             return Down(self, reason, text, restarting)
-        return super()._error(status, body, message, seconds)
+        return super()._build_ask_error(status, body, message, seconds)
 
     def _find_peer(self) -> Peer | None:
         """The connected node, or the gateway, which relays to it; None without either."""
         remoting = self._remoting
         peer = remoting.peers.get(self._node)
-        self._packed = self.path.encode()
+        self._encoded_path = self.path.encode()
         if peer is None and remoting.gateway is not None and remoting.gateway.alive:
             peer = remoting.gateway
-            self._packed = wire.FOREIGN + self.address
+            self._encoded_path = wire.FOREIGN + self.address
         self._peer = peer
         return peer
 
-    def _undelivered(self, frame: Frame) -> None:
+    def _report_undelivered(self, frame: Frame) -> None:
         self._system.dead_letters.publish(f"{self._node}/{self.path}", frame, DISCONNECTED)
 
     def __repr__(self) -> str:

@@ -11,16 +11,24 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 import msgspec
 
-from actors.lifecycle import settled
+from actors.lifecycle import wait_until_done
 from actors.log import log
-from actors.remoting.connection import LINGER_SECONDS, Connection
-from actors.remoting.errors import Unreachable, Violation
-from actors.remoting.handshake import HIGHEST_VERSION, LOWEST_VERSION, MAGIC, NONCE_BYTES, Handshake, Hello, name_fits
+from actors.remoting.connection import LINGER_SECONDS, NodeConnection
+from actors.remoting.errors import ConnectionViolation, Unreachable
+from actors.remoting.handshake import (
+    HIGHEST_VERSION,
+    LOWEST_VERSION,
+    MAGIC,
+    NONCE_BYTES,
+    Handshake,
+    Hello,
+    is_valid_node_name,
+)
 from actors.remoting.limits import MAX_HANDSHAKES, MAX_PEERS, Limits
 from actors.remoting.network import Listener, Network
 from actors.remoting.peer import Peer
 from actors.remoting.security import CertificateProver, Prover, Secret, SecretProver, Security, dns_names, tls_context
-from actors.remoting.session import Session
+from actors.remoting.session import ProtocolSession
 from actors.remoting.statistics import RemotingStatistics
 
 if TYPE_CHECKING:
@@ -31,7 +39,7 @@ REFUSAL_WINDOW_SECONDS = 10.0
 """Each kind of refusal is logged once per window; further ones are only counted."""
 
 
-class Closing(Protocol):
+class Closeable(Protocol):
     """A ``Dialer``, which closes its connection."""
 
     async def close(self) -> None: ...
@@ -51,16 +59,16 @@ class Remoting:
         self.gateway: Peer | None = None
         """The peer that relays to nodes without a direct connection: the parent of a worker process."""
         self.security: Security | None = None
-        """That of the first listener, with which other nodes of a shared store are dialled."""
+        """The security settings of the first listener, with which other nodes of a shared store are dialled."""
         self.public = ""
-        """The address of the first listener for them."""
-        self.dialers: dict[Closing, None] = {}
-        self._connections: dict[Connection, None] = {}
-        self._shaking: dict[Connection, None] = {}  # unauthenticated connections
+        """The address at which those nodes reach the first listener."""
+        self.dialers: dict[Closeable, None] = {}
+        self._connections: dict[NodeConnection, None] = {}
+        self._handshaking: dict[NodeConnection, None] = {}  # unauthenticated connections
         self._listeners: list[Listener] = []
         self._waiters: dict[str, dict[asyncio.Future[None], None]] = {}
         self._incarnation = 0
-        self._said: dict[str, float] = {}  # when a refusal with this code was last logged
+        self._last_logged: dict[str, float] = {}  # when a refusal with this code was last logged
 
     @property
     def clock(self) -> Clock:
@@ -76,7 +84,7 @@ class Remoting:
 
     async def listen(self, address: str, security: Security, public: str | None = None) -> str:
         listener = await self.network.listen(
-            address, lambda: Connection(self, security, dialer=False), tls_context(security, server=True)
+            address, lambda: NodeConnection(self, security, dialer=False), tls_context(security, server=True)
         )
         self._listeners.append(listener)
         if self.security is None:
@@ -90,7 +98,7 @@ class Remoting:
 
         ``patience`` is the handshake timeout in seconds for a process that has yet to start; 0 uses that of the limits.
         """
-        connection = Connection(self, security, dialer=dialer, patience=patience)
+        connection = NodeConnection(self, security, dialer=dialer, handshake_timeout=patience)
         await self.loop.create_unix_connection(lambda: connection, sock=wire)
         outcomes: list[asyncio.Future[Any]] = [connection.opened, connection.ended]
         await asyncio.wait(outcomes, return_when=asyncio.FIRST_COMPLETED)
@@ -104,7 +112,7 @@ class Remoting:
             waiters = self._waiters.setdefault(node, {})
             waiters[waiter] = None
             try:
-                if not await settled(self.clock, seconds, [waiter]):
+                if not await wait_until_done(self.clock, seconds, [waiter]):
                     raise Unreachable(node, seconds, "no node of that name is connected")
             finally:
                 waiters.pop(waiter, None)
@@ -124,8 +132,10 @@ class Remoting:
         self._listeners.clear()
         connections = list(self._connections)
         for connection in connections:
-            connection.close(Violation("stopped", f"{self.system.name} stops"))
-        if not await settled(self.clock, 2 * LINGER_SECONDS, [connection.gone for connection in connections]):
+            connection.close(ConnectionViolation("stopped", f"{self.system.name} stops"))
+        if not await wait_until_done(
+            self.clock, 2 * LINGER_SECONDS, [connection.transport_closed for connection in connections]
+        ):
             log.error("connections do not end", count=len(connections))
 
     def withdraw(self, correlation: int) -> None:
@@ -141,7 +151,7 @@ class Remoting:
     def statistics(self) -> RemotingStatistics:
         return RemotingStatistics(
             connections=len(self._connections),
-            handshakes=len(self._shaking),
+            handshakes=len(self._handshaking),
             peers=tuple(peer.statistics() for peer in self.peers.values()),
             refusals=dict(self.refusals),
         )
@@ -150,14 +160,14 @@ class Remoting:
 
     def new_session(
         self, security: Security, transport: asyncio.BaseTransport, *, dialer: bool, patience: float
-    ) -> Session:
+    ) -> ProtocolSession:
         limits = msgspec.structs.replace(self.limits, handshake_seconds=patience) if patience else self.limits
         if isinstance(security, Secret):
             prover: Prover = SecretProver(security)
         else:
             prover = CertificateProver(dns_names(transport.get_extra_info("peercert")))
         hello = self.new_hello(prover.method)
-        return Session(Handshake(hello, prover, dialer=dialer), limits, self.clock.monotonic())
+        return ProtocolSession(Handshake(hello, prover, dialer=dialer), limits, self.clock.monotonic())
 
     def new_hello(self, method: str) -> Hello:
         """The hello of this node for one handshake."""
@@ -175,29 +185,31 @@ class Remoting:
             self.limits.frame_bytes,
         )
 
-    def admit(self, connection: Connection) -> bool:
+    def admit(self, connection: NodeConnection) -> bool:
         """Register a connection. Returns False if there are too many handshakes."""
         self._connections[connection] = None
         if connection.dialer:
             return True
-        if len(self._shaking) >= MAX_HANDSHAKES:
+        if len(self._handshaking) >= MAX_HANDSHAKES:
             return False
-        self._shaking[connection] = None
+        self._handshaking[connection] = None
         return True
 
-    def opened(self, connection: Connection, hello: Hello) -> Peer | None:
+    def opened(self, connection: NodeConnection, hello: Hello) -> Peer | None:
         """Register an authenticated peer. Of two connections to one node, both nodes keep the same one."""
-        self._shaking.pop(connection, None)
+        self._handshaking.pop(connection, None)
         node = hello.node
         old = self.peers.get(node)
         if old is None and len(self.peers) >= MAX_PEERS:
-            connection.close(Violation("busy", f"the node is connected to {MAX_PEERS} others already"))
+            connection.close(ConnectionViolation("busy", f"the node is connected to {MAX_PEERS} others already"))
             return None
         if old is not None:
-            if not self._prefers(connection, hello, old):
-                connection.close(Violation("duplicate", f"there is a connection between {self.system.name} and {node}"))
+            if not self._should_replace_connection(connection, hello, old):
+                connection.close(
+                    ConnectionViolation("duplicate", f"there is a connection between {self.system.name} and {node}")
+                )
                 return None
-            old.connection.close(Violation("replaced", f"another connection with {node} takes its place"))
+            old.connection.close(ConnectionViolation("replaced", f"another connection with {node} takes its place"))
         peer = self.peers[node] = Peer(self.system, self, self.limits, connection, hello)
         for waiter in self._waiters.get(node, ()):
             if not waiter.done():
@@ -205,20 +217,20 @@ class Remoting:
         log.info("node connected", node=node, remote=connection.remote)
         return peer
 
-    def connection_ended(self, connection: Connection, violation: Violation | None) -> None:
-        self._shaking.pop(connection, None)
+    def connection_ended(self, connection: NodeConnection, violation: ConnectionViolation | None) -> None:
+        self._handshaking.pop(connection, None)
         if connection.peer is not None:
             node = connection.peer.node
             if self.peers.get(node) is connection.peer:
                 del self.peers[node]
             log.info("node disconnected", node=node, reason=str(violation or "closed"))
         if violation is not None and violation.code not in ("stopped", "duplicate", "replaced"):
-            self._report(connection, violation)
+            self._record_violation(connection, violation)
 
-    def connection_gone(self, connection: Connection) -> None:
+    def connection_gone(self, connection: NodeConnection) -> None:
         self._connections.pop(connection, None)
 
-    def _prefers(self, new: Connection, hello: Hello, old: Peer) -> bool:
+    def _should_replace_connection(self, new: NodeConnection, hello: Hello, old: Peer) -> bool:
         """Whether to keep ``new`` and close ``old``: both nodes prefer the connection dialled by the lower node name.
 
         A node dials only without a connection. A second connection dialled by the same side therefore means that the
@@ -228,14 +240,14 @@ class Remoting:
             return True
         return new.dialer == (self.system.name < hello.node)
 
-    def _report(self, connection: Connection, violation: Violation) -> None:
+    def _record_violation(self, connection: NodeConnection, violation: ConnectionViolation) -> None:
         """Count a refusal, and log the first of its kind per window."""
         code = violation.code
         self.refusals[code] += 1
         now = self.clock.monotonic()
-        said = self._said.get(code)
-        if said is None or now - said >= REFUSAL_WINDOW_SECONDS:
-            self._said[code] = now
+        last_logged = self._last_logged.get(code)
+        if last_logged is None or now - last_logged >= REFUSAL_WINDOW_SECONDS:
+            self._last_logged[code] = now
             log.warning(
                 "connection refused", remote=connection.remote, error=str(violation), so_far=self.refusals[code]
             )
@@ -246,6 +258,6 @@ class Remoting:
 
 
 def check_node_name(name: str) -> str:
-    if not name_fits(name):
+    if not is_valid_node_name(name):
         raise ValueError(f"expected a node's name: printable, without a slash, found {name!r}")
     return name

@@ -10,7 +10,7 @@ from typing import Protocol
 
 import msgspec
 
-from actors.remoting.errors import Violation
+from actors.remoting.errors import ConnectionViolation
 
 MIN_SECRET_BYTES = 16
 """A shorter secret could be guessed from a recorded handshake."""
@@ -70,7 +70,7 @@ class Prover(Protocol):
         ...
 
     def check(self, role: bytes, transcript: bytes, node: str, proof: bytes) -> None:
-        """Check the proof of ``node``, which has the other ``role``. Raises ``Violation``."""
+        """Check the proof of ``node``, which has the other ``role``. Raises ``ConnectionViolation``."""
         ...
 
 
@@ -87,7 +87,7 @@ class SecretProver:
 
     def check(self, role: bytes, transcript: bytes, node: str, proof: bytes) -> None:
         if not hmac.compare_digest(self.prove(role, transcript), proof):
-            raise Violation("secret", f"the proof of {node!r} does not fit the shared secret")
+            raise ConnectionViolation("secret", f"the proof of {node!r} does not fit the shared secret")
 
 
 class CertificateProver:
@@ -106,7 +106,9 @@ class CertificateProver:
 
     def check(self, role: bytes, transcript: bytes, node: str, proof: bytes) -> None:
         if node not in self._names:
-            raise Violation("certificate", f"expected a certificate for {node!r}, found one for {sorted(self._names)}")
+            raise ConnectionViolation(
+                "certificate", f"expected a certificate for {node!r}, found one for {sorted(self._names)}"
+            )
 
 
 def dns_names(certificate: dict[str, object] | None) -> frozenset[str]:

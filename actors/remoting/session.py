@@ -10,8 +10,8 @@ from __future__ import annotations
 from typing import Any, NoReturn
 
 from actors.remoting import wire
-from actors.remoting.errors import Violation
-from actors.remoting.handshake import Handshake, Hello, Stage, decode_refusal, refuse
+from actors.remoting.errors import ConnectionViolation
+from actors.remoting.handshake import Handshake, HandshakeStep, Hello, decode_close_reason, encode_close_frame
 from actors.remoting.limits import HANDSHAKE_FRAME_BYTES, Limits
 from actors.remoting.wire import ASK, ASK_HEAD, CREDIT, REPLY, REPLY_HEAD, TELL, Framer, read_tell
 
@@ -22,11 +22,20 @@ Event = tuple[Any, ...]
 ``(CREDIT,)``: the peer returned credit; ``(CHASE, body)``; ``(WITHDRAW, correlation)``.
 """
 OPENED = 0
-LEAST_BYTES = {TELL: 8, ASK: 24, REPLY: 10, CREDIT: 5, wire.WATCH: 9, wire.UNWATCH: 9, wire.DOWN: 9, wire.WITHDRAW: 9}
+MIN_FRAME_BYTES = {
+    TELL: 8,
+    ASK: 24,
+    REPLY: 10,
+    CREDIT: 5,
+    wire.WATCH: 9,
+    wire.UNWATCH: 9,
+    wire.DOWN: 9,
+    wire.WITHDRAW: 9,
+}
 """Minimum frame size by kind, without the length field."""
 
 
-class Session:
+class ProtocolSession:
     """One side of a connection."""
 
     def __init__(self, handshake: Handshake, limits: Limits, now: float) -> None:
@@ -35,8 +44,8 @@ class Session:
         self._framer = Framer(HANDSHAKE_FRAME_BYTES)
         self._window = limits.window_bytes
         self._opened = False
-        self._began = self._heard = self._spoke = now
-        self._returned = 0  # bytes taken by mailboxes here, for which credit was not returned yet
+        self._started_at = self._last_received_at = self._last_sent_at = now
+        self._consumed_bytes = 0  # bytes taken by mailboxes here, for which credit was not returned yet
         self.owed = 0  # bytes of messages received, for which credit was not returned yet
         self.credit = 0
         """Bytes of messages that may be sent. The last frame may exceed it, so it can be negative."""
@@ -45,7 +54,7 @@ class Session:
 
     @property
     def open(self) -> bool:
-        return self._handshake.stage is Stage.DONE
+        return self._handshake.stage is HandshakeStep.DONE
 
     @property
     def peer(self) -> Hello:
@@ -53,22 +62,22 @@ class Session:
         return self._handshake.peer
 
     @property
-    def known(self) -> Hello | None:
+    def unverified_peer(self) -> Hello | None:
         """The other side's hello, which is not authenticated before the session is open."""
         return self._handshake.peer
 
     @property
-    def kept(self) -> int:
+    def buffered_bytes(self) -> int:
         """Bytes of incomplete frames."""
-        return self._framer.kept
+        return self._framer.buffered_bytes
 
     def receive(self, data: bytes, now: float) -> list[Event]:
-        """Decode ``data`` into events. Raises ``Violation``, which ends the connection."""
-        self._heard = now
+        """Decode ``data`` into events. Raises ``ConnectionViolation``, which ends the connection."""
+        self._last_received_at = now
         events: list[Event] = []
         for buffer, start, stop in self._framer.feed(data):
             if self._opened:
-                if buffer[start] == TELL and stop - start >= LEAST_BYTES[TELL]:
+                if buffer[start] == TELL and stop - start >= MIN_FRAME_BYTES[TELL]:
                     _, _, urgent, paths, envelopes, calls = read_tell(buffer, start - 4)
                     first = start + 8
                     second = first + paths
@@ -76,107 +85,109 @@ class Session:
                     body = third + calls
                     size = stop - start + 4
                     if body > stop or self.owed >= self._window:
-                        self._overdrawn(body > stop)
+                        self._raise_message_violation(body > stop)
                     self.owed += size
                     parts = buffer[first:second], buffer[second:third], buffer[third:body], buffer[body:stop]
                     events.append((TELL, urgent, *parts, size))
                 else:
-                    self._take(events, buffer, start, stop)
+                    self._decode_frame(events, buffer, start, stop)
             else:
-                self._shake(events, buffer[start], buffer[start + 1 : stop])
+                self._advance_handshake(events, buffer[start], buffer[start + 1 : stop])
         return events
 
-    def consumed(self, size: int) -> None:
+    def return_credit(self, size: int) -> None:
         """Return the credit of ``size`` bytes to the peer, combined into larger grants."""
-        self._returned += size
-        if self._returned * 4 >= self._limits.window_bytes:
-            grant = min(self._returned, wire.MAX_GRANT)
-            self._returned -= grant
+        self._consumed_bytes += size
+        if self._consumed_bytes * 4 >= self._limits.window_bytes:
+            grant = min(self._consumed_bytes, wire.MAX_GRANT)
+            self._consumed_bytes -= grant
             self.owed -= grant
-            self.output.append(wire.credit(grant))
+            self.output.append(wire.encode_credit(grant))
 
-    def spoke(self, now: float) -> None:
+    def record_send(self, now: float) -> None:
         """Note that something was sent."""
-        self._spoke = now
+        self._last_sent_at = now
 
     def tick(self, now: float) -> float:
         """Check timeouts and send heartbeats. Returns the seconds until the next call.
 
-        Raises ``Violation`` if the handshake takes too long or the peer is silent.
+        Raises ``ConnectionViolation`` if the handshake takes too long or the peer is silent.
         """
         limits = self._limits
         if not self.open:
-            late = self._began + limits.handshake_seconds
-            if now >= late:
-                raise Violation("late", f"expected the handshake's end within {limits.handshake_seconds:g} s")
-            return late - now
-        lost = self._heard + limits.silence_seconds
-        if now >= lost:
-            raise Violation("silence", f"expected a sign of life within {limits.silence_seconds:g} s")
-        if now >= self._spoke + limits.heartbeat_seconds:
+            handshake_deadline = self._started_at + limits.handshake_seconds
+            if now >= handshake_deadline:
+                raise ConnectionViolation("late", f"expected the handshake's end within {limits.handshake_seconds:g} s")
+            return handshake_deadline - now
+        silence_deadline = self._last_received_at + limits.silence_seconds
+        if now >= silence_deadline:
+            raise ConnectionViolation("silence", f"expected a sign of life within {limits.silence_seconds:g} s")
+        if now >= self._last_sent_at + limits.heartbeat_seconds:
             self.output.append(wire.PING_FRAME)
-            self._spoke = now
-        return min(self._spoke + limits.heartbeat_seconds, lost) - now
+            self._last_sent_at = now
+        return min(self._last_sent_at + limits.heartbeat_seconds, silence_deadline) - now
 
-    def farewell(self, code: str, text: str) -> bytes:
+    def encode_goodbye(self, code: str, text: str) -> bytes:
         """Encode the final frame with the reason for closing."""
-        return refuse(wire.GOODBYE if self.open else wire.REFUSE, code, text)
+        return encode_close_frame(wire.GOODBYE if self.open else wire.REFUSE, code, text)
 
-    def _shake(self, events: list[Event], kind: int, payload: bytes) -> None:
-        answer = self._handshake.receive(kind, payload)
-        if answer:
-            self.output.append(answer)
-        if self._handshake.stage is Stage.DONE:
+    def _advance_handshake(self, events: list[Event], kind: int, payload: bytes) -> None:
+        reply = self._handshake.receive(kind, payload)
+        if reply:
+            self.output.append(reply)
+        if self._handshake.stage is HandshakeStep.DONE:
             self._opened = True
             self._framer.limit = self._limits.frame_bytes
             self.credit = self.peer.window
             events.append((OPENED, self.peer))
 
-    def _take(self, events: list[Event], buffer: bytes, start: int, stop: int) -> None:
+    def _decode_frame(self, events: list[Event], buffer: bytes, start: int, stop: int) -> None:
         kind = buffer[start]
-        if stop - start < LEAST_BYTES.get(kind, 1):
-            raise Violation("frame", f"a frame of kind {kind} ends too early")
+        if stop - start < MIN_FRAME_BYTES.get(kind, 1):
+            raise ConnectionViolation("frame", f"a frame of kind {kind} ends too early")
         if kind == REPLY:
             _, _, status, correlation = REPLY_HEAD.unpack_from(buffer, start - 4)
             events.append((REPLY, status, correlation, buffer[start + 10 : stop]))
         elif kind == ASK:
-            self._take_ask(events, buffer, start, stop)
+            self._decode_ask(events, buffer, start, stop)
         elif kind == CREDIT:
-            self._granted(wire.CREDIT_FRAME.unpack_from(buffer, start - 4)[2])
+            self._add_credit(wire.CREDIT_FRAME.unpack_from(buffer, start - 4)[2])
             events.append((CREDIT,))
         elif kind == wire.GOODBYE:
-            refusal = decode_refusal(buffer[start + 1 : stop])
-            events.append((kind, refusal.code, refusal.text))
+            reason = decode_close_reason(buffer[start + 1 : stop])
+            events.append((kind, reason.code, reason.text))
         elif kind in (wire.WATCH, wire.UNWATCH, wire.DOWN, wire.WITHDRAW):
             _, _, number = wire.WATCH_HEAD.unpack_from(buffer, start - 4)
             events.append((kind, number, buffer[start + 9 : stop]))
         elif kind == wire.CHASE:
             events.append((kind, buffer[start + 1 : stop]))
         elif kind != wire.PING:
-            raise Violation("frame", f"expected a frame of a known kind, found {kind}")
+            raise ConnectionViolation("frame", f"expected a frame of a known kind, found {kind}")
 
-    def _take_ask(self, events: list[Event], buffer: bytes, start: int, stop: int) -> None:
+    def _decode_ask(self, events: list[Event], buffer: bytes, start: int, stop: int) -> None:
         _, _, urgent, paths, envelopes, traces, correlation, seconds = ASK_HEAD.unpack_from(buffer, start - 4)
         first = start + 24
         second = first + paths
         third = second + envelopes
         body = third + traces
         if body > stop or self.owed >= self._window:
-            self._overdrawn(body > stop)
+            self._raise_message_violation(body > stop)
         size = stop - start + 4
         self.owed += size
         if not 0.0 <= seconds < 1e9:  # neither infinite nor NaN
-            raise Violation("frame", f"expected the seconds of an ask, found {seconds}")
+            raise ConnectionViolation("frame", f"expected the seconds of an ask, found {seconds}")
         parts = buffer[first:second], buffer[second:third], buffer[third:body], buffer[body:stop]
         events.append((ASK, urgent, *parts, size, correlation, seconds))
 
-    def _overdrawn(self, torn: bool) -> NoReturn:
+    def _raise_message_violation(self, truncated: bool) -> NoReturn:
         """Refuse a message with parts that are longer than its frame, or that came without credit."""
-        if torn:
-            raise Violation("frame", "the parts of a message are longer than its frame")
-        raise Violation("credit", f"mail came without credit, {self.owed} bytes are under way already")
+        if truncated:
+            raise ConnectionViolation("frame", "the parts of a message are longer than its frame")
+        raise ConnectionViolation("credit", f"mail came without credit, {self.owed} bytes are under way already")
 
-    def _granted(self, grant: int) -> None:
+    def _add_credit(self, grant: int) -> None:
         self.credit += grant
         if self.credit > self.peer.window:
-            raise Violation("credit", f"expected a credit of at most {self.peer.window} bytes, found {self.credit}")
+            raise ConnectionViolation(
+                "credit", f"expected a credit of at most {self.peer.window} bytes, found {self.credit}"
+            )

@@ -8,7 +8,7 @@ import msgspec
 
 from actors.ref import Down, Ref
 from actors.remoting import wire
-from actors.remoting.errors import DISCONNECTED, UNREADABLE, Violation
+from actors.remoting.errors import DISCONNECTED, UNREADABLE, ConnectionViolation
 from actors.remoting.limits import MAX_WATCHES
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ class Writer(Protocol):
     def write(self, data: bytes) -> None: ...
 
 
-class End(msgspec.Struct, frozen=True, array_like=True):
+class DownPayload(msgspec.Struct, frozen=True, array_like=True):
     """The content of a ``DOWN`` frame."""
 
     reason: str
@@ -33,10 +33,10 @@ class End(msgspec.Struct, frozen=True, array_like=True):
 
 
 _encode = msgspec.msgpack.Encoder().encode
-_decode = msgspec.msgpack.Decoder(End).decode
+_decode = msgspec.msgpack.Decoder(DownPayload).decode
 
 
-class Watching:
+class OutgoingWatches:
     """The peer's actors watched by local ones.
 
     All local watchers of a path share one watch. Its number distinguishes successive watches of the same path.
@@ -44,7 +44,7 @@ class Watching:
 
     def __init__(self, connection: Writer) -> None:
         self._connection = connection
-        self._last = 0
+        self._last_number = 0
         self._numbers: dict[bytes, int] = {}
         self._watches: dict[int, tuple[bytes, Ref[Any], dict[Watcher, None]]] = {}
 
@@ -55,10 +55,10 @@ class Watching:
         """Watch ``ref``, which the peer knows by ``path``."""
         number = self._numbers.get(path)
         if number is None:
-            self._last = number = self._last + 1
+            self._last_number = number = self._last_number + 1
             self._numbers[path] = number
             self._watches[number] = (path, ref, {})
-            self._connection.write(wire.watch(wire.WATCH, number, path))
+            self._connection.write(wire.encode_watch(wire.WATCH, number, path))
         self._watches[number][2][watcher] = None
 
     def remove(self, path: bytes, watcher: Watcher) -> None:
@@ -69,9 +69,9 @@ class Watching:
         watchers.pop(watcher, None)
         if not watchers:
             del self._numbers[path], self._watches[number]
-            self._connection.write(wire.watch(wire.UNWATCH, number))
+            self._connection.write(wire.encode_watch(wire.UNWATCH, number))
 
-    def ended(self, number: int, body: bytes) -> None:
+    def handle_down(self, number: int, body: bytes) -> None:
         """Handle the end of a watched actor. Without watchers, the peer's message has crossed the ``UNWATCH``."""
         watch = self._watches.pop(number, None)
         if watch is None:
@@ -81,11 +81,11 @@ class Watching:
         try:
             end = _decode(body)
         except UNREADABLE as error:
-            raise Violation("frame", f"an end that cannot be read: {error}") from None
+            raise ConnectionViolation("frame", f"an end that cannot be read: {error}") from None
         for watcher in watchers:
             watcher.hear(Down(ref, end.reason, end.error, end.restarting))
 
-    def lost(self, text: str) -> None:
+    def notify_disconnected(self, text: str) -> None:
         watches, self._watches = self._watches, {}
         self._numbers.clear()
         for _, ref, watchers in watches.values():
@@ -93,37 +93,37 @@ class Watching:
                 watcher.hear(Down(ref, DISCONNECTED, text))
 
 
-class Watched:
+class IncomingWatch:
     """One watch of the peer here."""
 
     __slots__ = ("_table", "number", "ref")
 
-    def __init__(self, table: WatchedTable, number: int, ref: Ref[Any]) -> None:
+    def __init__(self, table: IncomingWatches, number: int, ref: Ref[Any]) -> None:
         self._table = table
         self.number = number
         self.ref = ref
 
     def hear(self, down: Down) -> None:
-        self._table.end(self.number, End(down.reason, down.message, down.restarting))
+        self._table.send_down(self.number, DownPayload(down.reason, down.message, down.restarting))
 
 
-class WatchedTable:
+class IncomingWatches:
     """The local actors watched by the peer."""
 
     def __init__(self, connection: Writer) -> None:
         self._connection = connection
-        self._watches: dict[int, Watched] = {}
+        self._watches: dict[int, IncomingWatch] = {}
 
     def __len__(self) -> int:
         return len(self._watches)
 
     def add(self, number: int, ref: Ref[Any]) -> None:
         if number in self._watches:
-            raise Violation("frame", f"the watch {number} exists already")
+            raise ConnectionViolation("frame", f"the watch {number} exists already")
         if len(self._watches) >= MAX_WATCHES:
-            self.end(number, End(REFUSED, f"the node keeps at most {MAX_WATCHES} watches of one peer"))
+            self.send_down(number, DownPayload(REFUSED, f"the node keeps at most {MAX_WATCHES} watches of one peer"))
             return
-        watched = self._watches[number] = Watched(self, number, ref)
+        watched = self._watches[number] = IncomingWatch(self, number, ref)
         ref.watch(watched)
 
     def remove(self, number: int) -> None:
@@ -131,10 +131,10 @@ class WatchedTable:
         if watched is not None:
             watched.ref.unwatch(watched)
 
-    def end(self, number: int, end: End) -> None:
+    def send_down(self, number: int, end: DownPayload) -> None:
         self._watches.pop(number, None)
-        self._connection.write(wire.watch(wire.DOWN, number, _encode(end)))
+        self._connection.write(wire.encode_watch(wire.DOWN, number, _encode(end)))
 
-    def lost(self) -> None:
+    def remove_all(self) -> None:
         for number in list(self._watches):
             self.remove(number)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterator
 
-from actors.remoting.errors import Violation
+from actors.remoting.errors import ConnectionViolation
 
 HELLO, PROOF, REFUSE, PING, CREDIT, TELL, ASK, REPLY, WATCH, UNWATCH, DOWN, GOODBYE, CHASE, WITHDRAW = range(1, 15)
 
@@ -34,17 +34,17 @@ pack_reply = REPLY_HEAD.pack
 PING_FRAME = HEAD.pack(1, PING)
 
 
-def frame(kind: int, payload: bytes) -> bytes:
+def encode_frame(kind: int, payload: bytes) -> bytes:
     return HEAD.pack(1 + len(payload), kind) + payload
 
 
-def tell(urgent: bool, path: bytes, envelope: bytes, call: bytes, body: bytes) -> bytes:
+def encode_tell(urgent: bool, path: bytes, envelope: bytes, call: bytes, body: bytes) -> bytes:
     paths, envelopes, calls = len(path), len(envelope), len(call)
     head = pack_tell(8 + paths + envelopes + calls + len(body), TELL, urgent, paths, envelopes, calls)
     return b"".join((head, path, envelope, call, body))
 
 
-def ask(
+def encode_ask(
     urgent: bool, path: bytes, envelope: bytes, trace: bytes, body: bytes, correlation: int, seconds: float
 ) -> bytes:
     paths, envelopes, traces = len(path), len(envelope), len(trace)
@@ -53,21 +53,22 @@ def ask(
     return b"".join((head, path, envelope, trace, body))
 
 
-def reply(status: int, correlation: int, body: bytes) -> bytes:
+def encode_reply(status: int, correlation: int, body: bytes) -> bytes:
     return pack_reply(10 + len(body), REPLY, status, correlation) + body
 
 
-def watch(kind: int, number: int, payload: bytes = b"") -> bytes:
+def encode_watch(kind: int, number: int, payload: bytes = b"") -> bytes:
     """Encode a ``WATCH`` (with a path), ``UNWATCH`` or ``DOWN``; or a ``WITHDRAW`` with a correlation ID."""
     return WATCH_HEAD.pack(9 + len(payload), kind, number) + payload
 
 
-def credit(grant: int) -> bytes:
+def encode_credit(grant: int) -> bytes:
     return CREDIT_FRAME.pack(5, CREDIT, grant)
 
 
-def read_mail(data: bytes) -> tuple[str, bytes, bytes, int]:
-    """Path, envelope, body and correlation ID (0 for a tell) of a frame encoded by ``tell`` or ``ask``."""
+def decode_message_frame(data: bytes) -> tuple[str, bytes, bytes, int]:
+    """Path, envelope, body and correlation ID (0 for a tell) of a frame encoded by ``encode_tell`` or
+    ``encode_ask``."""
     correlation = 0
     if data[4] == ASK:
         _, _, _, paths, envelopes, calls, correlation, _ = ASK_HEAD.unpack_from(data)
@@ -85,34 +86,36 @@ class Framer:
 
     def __init__(self, limit: int) -> None:
         self.limit = limit
-        self._pieces: list[bytes] = []
-        self._have = 0
-        self._need = 0
+        self._chunks: list[bytes] = []
+        self._buffered_bytes = 0
+        self._needed_bytes = 0
 
     @property
-    def kept(self) -> int:
+    def buffered_bytes(self) -> int:
         """Bytes of incomplete frames."""
-        return self._have
+        return self._buffered_bytes
 
     def feed(self, data: bytes) -> Iterator[tuple[bytes, int, int]]:
         """Yield each complete frame: a buffer, and where in it the kind and payload begin and end.
 
-        Raises ``Violation`` for an empty or too large frame as soon as its length is known.
+        Raises ``ConnectionViolation`` for an empty or too large frame as soon as its length is known.
         """
-        if self._have:
-            self._pieces.append(data)
-            self._have += len(data)
-            if self._have < self._need:
+        if self._buffered_bytes:
+            self._chunks.append(data)
+            self._buffered_bytes += len(data)
+            if self._buffered_bytes < self._needed_bytes:
                 return
-            data = b"".join(self._pieces)
-            self._pieces.clear()
-            self._have = 0
+            data = b"".join(self._chunks)
+            self._chunks.clear()
+            self._buffered_bytes = 0
         position, end = 0, len(data)
         need = LENGTH.size
         while end - position >= 4:
             (length,) = read_length(data, position)
             if not 1 <= length <= self.limit:
-                raise Violation("frame", f"expected a frame of 1 to {self.limit} bytes, found one of {length}")
+                raise ConnectionViolation(
+                    "frame", f"expected a frame of 1 to {self.limit} bytes, found one of {length}"
+                )
             start = position + 4
             stop = start + length
             if stop > end:
@@ -122,5 +125,5 @@ class Framer:
             position = stop
         if position < end:
             rest = data[position:] if position else data
-            self._pieces.append(rest)
-            self._have, self._need = len(rest), need
+            self._chunks.append(rest)
+            self._buffered_bytes, self._needed_bytes = len(rest), need

@@ -17,7 +17,7 @@ from typing import Any
 import msgspec
 
 from actors.remoting.placement import SPAWNER, Spawner, find_factory
-from actors.remoting.process import START_SECONDS, Settings
+from actors.remoting.process import START_SECONDS, WorkerSettings
 from actors.remoting.security import Secret
 from actors.system import System
 
@@ -26,12 +26,12 @@ ORPHANED = 82
 NEVER_CONNECTED = 83
 
 
-async def work(settings: Settings) -> int:
+async def run_worker_node(settings: WorkerSettings) -> int:
     async with System(settings.name, limits=settings.limits) as system:
-        wire = socket.socket(fileno=settings.descriptor)
-        leading: asyncio.Future[tuple[Any, ...]] = system.loop.create_future()
-        await system.spawn(Spawner, leading, name=SPAWNER)
-        peer = await system.remoting.adopt(wire, Secret(settings.secret), dialer=True, patience=START_SECONDS)
+        parent_socket = socket.socket(fileno=settings.descriptor)
+        leading_args: asyncio.Future[tuple[Any, ...]] = system.loop.create_future()
+        await system.spawn(Spawner, leading_args, name=SPAWNER)
+        peer = await system.remoting.adopt(parent_socket, Secret(settings.secret), dialer=True, patience=START_SECONDS)
         if peer is None or peer.node != settings.parent:
             return NEVER_CONNECTED
         system.remoting.gateway = peer
@@ -41,10 +41,10 @@ async def work(settings: Settings) -> int:
 
             system.journal = Journal(ParentStore(system.ref(settings.store, settings.parent)), system.create_task)
         if settings.setup is None:
-            leading.set_result(())
+            leading_args.set_result(())
         else:
             args = system.codec.decode_value(settings.args)
-            leading.set_result((await find_factory(settings.setup)(system, *args),))
+            leading_args.set_result((await find_factory(settings.setup)(system, *args),))
         await peer.connection.ended
     return 0
 
@@ -52,23 +52,23 @@ async def work(settings: Settings) -> int:
 def end_with_parent() -> None:
     """Exit when standard input is closed, from a thread, since the event loop may be blocked."""
 
-    def wait() -> None:
+    def exit_on_stdin_close() -> None:
         while os.read(0, 4096):
             pass
         os._exit(ORPHANED)
 
-    threading.Thread(target=wait, name="end with the parent", daemon=True).start()
+    threading.Thread(target=exit_on_stdin_close, name="end with the parent", daemon=True).start()
 
 
-def read_settings() -> Settings:
+def read_settings() -> WorkerSettings:
     """Read the first line of standard input byte by byte, leaving the rest for ``end_with_parent``."""
     line = b""
     while not line.endswith(b"\n"):
-        piece = os.read(0, 1)
-        if not piece:
+        byte = os.read(0, 1)
+        if not byte:
             sys.exit(ORPHANED)
-        line += piece
-    return msgspec.json.decode(line, type=Settings)
+        line += byte
+    return msgspec.json.decode(line, type=WorkerSettings)
 
 
 def main() -> int:
@@ -80,4 +80,4 @@ def main() -> int:
 
         factory = uvloop.new_event_loop
     with asyncio.Runner(loop_factory=factory) as runner:
-        return runner.run(work(settings))
+        return runner.run(run_worker_node(settings))

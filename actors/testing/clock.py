@@ -18,7 +18,7 @@ class SimulatedClock:
         self._epoch = epoch
         self._now = 0.0
         self._count = 0
-        self._pending: dict[_Pending, None] = {}
+        self._pending: dict[_ScheduledCall, None] = {}
 
     def time(self) -> float:
         """Unix time in seconds."""
@@ -37,34 +37,34 @@ class SimulatedClock:
         finally:
             handle.cancel()
 
-    def call_later(self, seconds: float, function: Callable[[], object]) -> _Pending:
+    def call_later(self, seconds: float, function: Callable[[], object]) -> _ScheduledCall:
         """Call ``function`` once the clock has advanced by ``seconds``."""
         self._count += 1
-        pending = _Pending(self, self._now + seconds, self._count, function)
+        pending = _ScheduledCall(self, self._now + seconds, self._count, function)
         self._pending[pending] = None
         return pending
 
-    def cancel(self, pending: _Pending) -> None:
+    def cancel(self, pending: _ScheduledCall) -> None:
         """Cancel a scheduled call."""
         self._pending.pop(pending, None)
 
     async def advance(self, seconds: float) -> None:
         """Advance time by ``seconds``. Timers fire in order, and the code that each wakes runs before the next."""
         end = self._now + seconds
-        while (due := min(self._pending, key=_Pending.order, default=None)) is not None and due.when <= end:
+        while (due := min(self._pending, key=_ScheduledCall.order, default=None)) is not None and due.when <= end:
             self._now = max(self._now, due.when)
             self.cancel(due)
             due.function()
-            await self._settle()
+            await self._run_ready_callbacks()
         self._now = end
-        await self._settle()
+        await self._run_ready_callbacks()
 
-    async def _settle(self) -> None:
+    async def _run_ready_callbacks(self) -> None:
         for _ in range(SETTLE_ROUNDS):
             await asyncio.sleep(0)
 
 
-class _Pending:
+class _ScheduledCall:
     """A scheduled call."""
 
     __slots__ = ("_clock", "_number", "function", "when")

@@ -112,7 +112,7 @@ class DeterministicLoop(asyncio.BaseEventLoop):
         scheduled: list[asyncio.TimerHandle] = self._scheduled  # type: ignore[attr-defined]
         pending = sorted((handle.when(), handle) for handle in scheduled if not handle.cancelled())
         return [
-            f"a timer for {_name(handle._callback)} in {when - self._now:g} s"  # type: ignore[attr-defined]
+            f"a timer for {_get_callback_name(handle._callback)} in {when - self._now:g} s"  # type: ignore[attr-defined]
             for when, handle in pending
         ]
 
@@ -134,31 +134,31 @@ class DeterministicLoop(asyncio.BaseEventLoop):
     def _write_to_self(self) -> None: ...
 
     def call_soon_threadsafe(self, *args: Any, **kwargs: Any) -> NoReturn:  # type: ignore[override]
-        """Raises ``NotSimulated``."""
+        """Unsupported on a deterministic loop: raises ``NotSimulated``."""
         raise NotSimulated("call_soon_threadsafe")
 
     def run_in_executor(self, *args: Any, **kwargs: Any) -> NoReturn:  # type: ignore[override]
-        """Raises ``NotSimulated``."""
+        """Unsupported on a deterministic loop: raises ``NotSimulated``."""
         raise NotSimulated("run_in_executor")
 
     async def getaddrinfo(self, *args: Any, **kwargs: Any) -> NoReturn:
-        """Raises ``NotSimulated``."""
+        """Unsupported on a deterministic loop: raises ``NotSimulated``."""
         raise NotSimulated("getaddrinfo")
 
     async def create_connection(self, *args: Any, **kwargs: Any) -> NoReturn:
-        """Raises ``NotSimulated``."""
+        """Unsupported on a deterministic loop: raises ``NotSimulated``."""
         raise NotSimulated("create_connection")
 
     async def create_server(self, *args: Any, **kwargs: Any) -> NoReturn:
-        """Raises ``NotSimulated``."""
+        """Unsupported on a deterministic loop: raises ``NotSimulated``."""
         raise NotSimulated("create_server")
 
     async def subprocess_exec(self, *args: Any, **kwargs: Any) -> NoReturn:
-        """Raises ``NotSimulated``."""
+        """Unsupported on a deterministic loop: raises ``NotSimulated``."""
         raise NotSimulated("subprocess_exec")
 
     async def subprocess_shell(self, *args: Any, **kwargs: Any) -> NoReturn:
-        """Raises ``NotSimulated``."""
+        """Unsupported on a deterministic loop: raises ``NotSimulated``."""
         raise NotSimulated("subprocess_shell")
 
     def close(self) -> None:
@@ -166,7 +166,7 @@ class DeterministicLoop(asyncio.BaseEventLoop):
         self._selector.close()
 
 
-def _name(function: Any) -> str:
+def _get_callback_name(function: Any) -> str:
     return str(getattr(function, "__qualname__", function))
 
 

@@ -15,7 +15,7 @@ import ssl
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from actors.remoting.network import Listener, Make
+from actors.remoting.network import Listener, ProtocolFactory
 
 RESEND_SECONDS = 0.2
 """Delay before a lost packet is resent for the first time; it doubles each time, as with TCP."""
@@ -41,28 +41,28 @@ class MemoryNetwork:
         self.loss = loss
         self.duplication = duplication
         self.random = random.Random(f"network/{seed}")
-        self.listeners: dict[str, tuple[str, Make]] = {}
-        self._cut: set[frozenset[str]] = set()
-        self._ends: dict[End, None] = {}
+        self.listeners: dict[str, tuple[str, ProtocolFactory]] = {}
+        self._partitioned_pairs: set[frozenset[str]] = set()
+        self._ends: dict[MemoryTransport, None] = {}
 
-    def host(self, name: str) -> Host:
+    def host(self, name: str) -> MemoryHost:
         """The network access of the host ``name``."""
-        return Host(self, name)
+        return MemoryHost(self, name)
 
     def partition(self, *sides: Iterable[str]) -> None:
         """Block all packets between hosts on different ``sides``."""
         groups = [sorted(side) for side in sides]
         for index, group in enumerate(groups):
             for other in groups[index + 1 :]:
-                self._cut.update(frozenset((one, two)) for one in group for two in other)
+                self._partitioned_pairs.update(frozenset((first, second)) for first in group for second in other)
 
     def heal(self) -> None:
         """Remove all partitions."""
-        self._cut.clear()
+        self._partitioned_pairs.clear()
 
     def cut(self, one: str, two: str) -> bool:
         """Whether a partition separates the two hosts."""
-        return frozenset((one, two)) in self._cut
+        return frozenset((one, two)) in self._partitioned_pairs
 
     def reset(self, *hosts: str) -> None:
         """Break all connections of ``hosts`` like a power failure, and notify both ends."""
@@ -74,63 +74,66 @@ class MemoryNetwork:
         """The number of open connections."""
         return len(self._ends) // 2
 
-    def join(self, one: End, two: End) -> None:
+    def join(self, one: MemoryTransport, two: MemoryTransport) -> None:
         """Connect two ends."""
         one.other, two.other = two, one
         self._ends[one] = self._ends[two] = None
 
-    def gone(self, end: End) -> None:
+    def gone(self, end: MemoryTransport) -> None:
         """Remove an end that was closed."""
         self._ends.pop(end, None)
 
-    def carry(self, end: End, arrive: Callable[[], None], attempt: int = 0) -> None:
+    def carry(self, end: MemoryTransport, arrive: Callable[[], None], attempt: int = 0) -> None:
         """Deliver a packet from ``end`` to the other end after a delay, resending it if it is lost."""
         loop = asyncio.get_running_loop()
         assert end.other is not None, "packets are sent on connections"
         if self.cut(end.host, end.other.host) or self.random.random() < self.loss:
             wait = min(RESEND_SECONDS * 2**attempt, MAX_RESEND_SECONDS)
-            loop.call_later(wait, self._again, end, arrive, attempt + 1)
+            loop.call_later(wait, self._resend_packet, end, arrive, attempt + 1)
             return
         copies = 2 if self.random.random() < self.duplication else 1
         for _ in range(copies):
             loop.call_later(self.random.uniform(*self.delay), arrive)
 
-    def _again(self, end: End, arrive: Callable[[], None], attempt: int) -> None:
+    def _resend_packet(self, end: MemoryTransport, arrive: Callable[[], None], attempt: int) -> None:
         if end in self._ends or (end.other is not None and end.other in self._ends):
             self.carry(end, arrive, attempt)
 
 
-class Host:
+class MemoryHost:
     """The network access of one host, for ``System(network=...)``."""
 
     def __init__(self, network: MemoryNetwork, name: str) -> None:
         self._network = network
         self.name = name
 
-    async def listen(self, address: str, make: Make, tls: ssl.SSLContext | None) -> Listener:
+    async def listen(self, address: str, make: ProtocolFactory, tls: ssl.SSLContext | None) -> Listener:
         if address in self._network.listeners:
             raise OSError(f"the address {address} is in use")
         self._network.listeners[address] = (self.name, make)
         return MemoryListener(self._network, address)
 
-    async def connect(self, address: str, make: Make, tls: ssl.SSLContext | None) -> None:
+    async def connect(self, address: str, make: ProtocolFactory, tls: ssl.SSLContext | None) -> None:
         network = self._network
         attempt = 0
         while True:
             await asyncio.sleep(network.random.uniform(*network.delay))
-            found = network.listeners.get(address)
-            if found is not None and network.cut(self.name, found[0]):
+            listener = network.listeners.get(address)
+            if listener is not None and network.cut(self.name, listener[0]):
                 await asyncio.sleep(min(RESEND_SECONDS * 2**attempt, MAX_RESEND_SECONDS))
                 attempt += 1
                 continue
-            if found is None:
+            if listener is None:
                 raise ConnectionRefusedError(f"nobody listens at {address}")
             break
-        there, accept = found
-        mine, theirs = End(network, self.name, there), End(network, there, self.name)
-        network.join(mine, theirs)
-        theirs.attach(accept())
-        mine.attach(make())
+        remote_host, accept = listener
+        local_end, remote_end = (
+            MemoryTransport(network, self.name, remote_host),
+            MemoryTransport(network, remote_host, self.name),
+        )
+        network.join(local_end, remote_end)
+        remote_end.attach(accept())
+        local_end.attach(make())
 
 
 class MemoryListener:
@@ -142,7 +145,7 @@ class MemoryListener:
         self._network.listeners.pop(self.address, None)
 
 
-class End(asyncio.Transport):
+class MemoryTransport(asyncio.Transport):
     """One end of a connection."""
 
     def __init__(self, network: MemoryNetwork, host: str, peer: str) -> None:
@@ -151,13 +154,13 @@ class End(asyncio.Transport):
         self._protocol: Any = None
         self._sent = 0  # number of packets
         self._awaited = 0  # the number of the next packet to deliver
-        self._early: dict[int, bytes | None] = {}
-        self._unarrived = 0
-        self._high = HIGH_WATER_BYTES
+        self._out_of_order: dict[int, bytes | None] = {}
+        self._in_flight_bytes = 0
+        self._high_water = HIGH_WATER_BYTES
         self._paused = False
         self._closing = False
         self.host = host
-        self.other: End | None = None
+        self.other: MemoryTransport | None = None
 
     def attach(self, protocol: Any) -> None:
         self._protocol = protocol
@@ -170,24 +173,24 @@ class End(asyncio.Transport):
             return
         packet = bytes(data)
         cut = self._network.random.randrange(len(packet) + 1)
-        for piece in (packet[:cut], packet[cut:]):
-            if piece:
-                self._unarrived += len(piece)
-                self._send(piece)
-        if self._unarrived > self._high and not self._paused:
+        for chunk in (packet[:cut], packet[cut:]):
+            if chunk:
+                self._in_flight_bytes += len(chunk)
+                self._send_packet(chunk)
+        if self._in_flight_bytes > self._high_water and not self._paused:
             self._paused = True
             self._protocol.pause_writing()
 
     def close(self) -> None:
         if not self._closing:
             self._closing = True
-            self._send(FIN)
-            asyncio.get_running_loop().call_soon(self._lost, None)
+            self._send_packet(FIN)
+            asyncio.get_running_loop().call_soon(self._notify_connection_lost, None)
 
     def abort(self) -> None:
         if not self._closing:
             self._closing = True
-            asyncio.get_running_loop().call_soon(self._lost, None)
+            asyncio.get_running_loop().call_soon(self._notify_connection_lost, None)
             other = self.other
             assert other is not None, "a connection has two ends"
             self._network.carry(self, lambda: other.reset())
@@ -196,25 +199,25 @@ class End(asyncio.Transport):
         return self._closing
 
     def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
-        self._high = HIGH_WATER_BYTES if high is None else high
+        self._high_water = HIGH_WATER_BYTES if high is None else high
 
     def get_write_buffer_size(self) -> int:
-        return self._unarrived
+        return self._in_flight_bytes
 
     # Called by the network
 
-    def _send(self, data: bytes | None) -> None:
+    def _send_packet(self, data: bytes | None) -> None:
         number, self._sent = self._sent, self._sent + 1
         other = self.other
         assert other is not None, "a connection has two ends"
         self._network.carry(self, lambda: other.arrived(number, data))
 
     def arrived(self, number: int, data: bytes | None) -> None:
-        if number < self._awaited or number in self._early:
+        if number < self._awaited or number in self._out_of_order:
             return  # a duplicate
-        self._early[number] = data
-        while self._awaited in self._early:
-            data = self._early.pop(self._awaited)
+        self._out_of_order[number] = data
+        while self._awaited in self._out_of_order:
+            data = self._out_of_order.pop(self._awaited)
             self._awaited += 1
             if data is FIN:
                 if not self._closing:
@@ -228,8 +231,8 @@ class End(asyncio.Transport):
                 self._protocol.data_received(data)
 
     def acknowledged(self, size: int) -> None:
-        self._unarrived -= size
-        if self._paused and self._unarrived <= self._high // 4:
+        self._in_flight_bytes -= size
+        if self._paused and self._in_flight_bytes <= self._high_water // 4:
             self._paused = False
             if not self._closing:
                 self._protocol.resume_writing()
@@ -237,8 +240,8 @@ class End(asyncio.Transport):
     def reset(self) -> None:
         if not self._closing:
             self._closing = True
-            self._lost(ConnectionResetError("the other side is gone"))
+            self._notify_connection_lost(ConnectionResetError("the other side is gone"))
 
-    def _lost(self, error: Exception | None) -> None:
+    def _notify_connection_lost(self, error: Exception | None) -> None:
         self._network.gone(self)
         self._protocol.connection_lost(error)

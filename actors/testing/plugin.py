@@ -19,7 +19,7 @@ import pytest_asyncio
 
 from actors.system import RUNNING
 from actors.testing.loop import DeterministicLoop
-from actors.testing.seed import seed_of
+from actors.testing.seed import parse_seed
 
 REAL_LOOP_MARKS = ("real_loop", "e2e")
 FOREIGN_TASKS = ("AnyIO process pool shutdown task",)
@@ -34,7 +34,9 @@ Factories = Mapping[str, Callable[[], asyncio.AbstractEventLoop]]
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     try:
-        parser.addoption("--seed", type=seed_of, default=None, help="permute ready callbacks by this seed (or: random)")
+        parser.addoption(
+            "--seed", type=parse_seed, default=None, help="permute ready callbacks by this seed (or: random)"
+        )
     except ValueError:
         pass  # Another plugin has registered the option for the same purpose.
     parser.addoption("--seeds", type=int, default=None, help="run each virtual-time test with so many seeds")
@@ -72,12 +74,12 @@ def nothing_remains(request: pytest.FixtureRequest) -> Iterator[None]:
         request.node.stash[SEED] = loop.seed
     yield
     loop.run_until_complete(asyncio.sleep(LINGER_SECONDS if isinstance(loop, DeterministicLoop) else 0))
-    remaining = [*_actors(loop), *_tasks(loop), *_timers(loop)]
+    remaining = [*_describe_running_systems(loop), *_describe_pending_tasks(loop), *_describe_pending_timers(loop)]
     if remaining:
         pytest.fail("remains after the test:\n  " + "\n  ".join(remaining), pytrace=False)
 
 
-def _actors(loop: asyncio.AbstractEventLoop) -> list[str]:
+def _describe_running_systems(loop: asyncio.AbstractEventLoop) -> list[str]:
     systems = sorted((system for system in RUNNING if system.loop is loop), key=lambda system: system.name)
     return [
         f"the system {system.name!r} with the actors {sorted(path for path in system.cells if path)}"
@@ -85,11 +87,11 @@ def _actors(loop: asyncio.AbstractEventLoop) -> list[str]:
     ]
 
 
-def _tasks(loop: asyncio.AbstractEventLoop) -> list[str]:
+def _describe_pending_tasks(loop: asyncio.AbstractEventLoop) -> list[str]:
     return sorted(repr(task) for task in asyncio.all_tasks(loop) if task.get_name() not in FOREIGN_TASKS)
 
 
-def _timers(loop: asyncio.AbstractEventLoop) -> list[str]:
+def _describe_pending_timers(loop: asyncio.AbstractEventLoop) -> list[str]:
     return loop.timer_names() if isinstance(loop, DeterministicLoop) else []
 
 

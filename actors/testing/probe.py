@@ -14,7 +14,7 @@ from actors.system import System
 
 T = TypeVar("T")
 
-KEPT = 4096
+MAX_MESSAGES = 4096
 """Messages kept by a probe; beyond that the oldest are dropped."""
 
 
@@ -22,7 +22,7 @@ class Probe:
     """Create with ``probe = await Probe.spawn(system)``, pass on ``probe.ref``, then ``await probe.get(Type)``."""
 
     def __init__(self) -> None:
-        self.messages: deque[Any] = deque(maxlen=KEPT)
+        self.messages: deque[Any] = deque(maxlen=MAX_MESSAGES)
         self.ref: Ref[Any]
         self._clock: Clock
         self._arrived: asyncio.Event = asyncio.Event()
@@ -42,14 +42,14 @@ class Probe:
         """
         try:
             async with asyncio.timeout(seconds):
-                while (found := self._take(kind)) is None:
+                while (message := self._pop_message(kind)) is None:
                     self._arrived.clear()
                     await self._arrived.wait()
         except TimeoutError:
             raise TimeoutError(
                 f"expected a {kind.__qualname__} within {seconds:g} s, got {list(self.messages)}"
             ) from None
-        return found
+        return message
 
     async def nothing(self, seconds: float = 1.0) -> None:
         """Wait ``seconds`` and raise ``AssertionError`` if the probe has any message, including earlier ones."""
@@ -61,7 +61,7 @@ class Probe:
         """Record the end of the instance at ``ref`` as a ``Down`` message."""
         await self.ref.ask(Watch(ref))
 
-    def _take(self, kind: type[T]) -> T | None:
+    def _pop_message(self, kind: type[T]) -> T | None:
         for message in self.messages:
             if isinstance(message, kind):
                 self.messages.remove(message)

@@ -22,25 +22,25 @@ class MemoryStore:
         self._states: dict[str, Stored] = {}
 
     async def open(self) -> None:
-        """Raises ``StoreFailed`` if the store is broken."""
-        self._check()
+        """Open the store. Raises ``StoreFailed`` if the store is broken."""
+        self._raise_if_broken()
 
     async def load(self, keys: Sequence[str]) -> list[Stored]:
         """The state of each of ``keys`` and the events after it."""
-        self._check()
+        self._raise_if_broken()
         return [self._states.get(key, Stored()) for key in keys]
 
     async def scan(self, prefix: str) -> list[tuple[str, bytes]]:
         """The keys that begin with ``prefix``, in order, with their states."""
-        self._check()
-        found = sorted((key, stored.state) for key, stored in self._states.items() if key.startswith(prefix))
-        return [(key, state) for key, state in found if state is not None]
+        self._raise_if_broken()
+        states = sorted((key, stored.state) for key, stored in self._states.items() if key.startswith(prefix))
+        return [(key, state) for key, state in states if state is not None]
 
     async def commit(self, changes: Sequence[Change]) -> None:
         """Store all ``changes`` after ``seconds``."""
         if self.seconds:
             await asyncio.sleep(self.seconds)
-        self._check()
+        self._raise_if_broken()
         self.apply(changes)
 
     async def close(self) -> None:
@@ -52,7 +52,7 @@ class MemoryStore:
             stored = Stored(change.state) if change.state is not None else self._states.get(change.key, Stored())
             self._states[change.key] = Stored(stored.state or None, [*stored.events[: change.first], *change.events])
 
-    def _check(self) -> None:
+    def _raise_if_broken(self) -> None:
         if self.broken:
             raise StoreFailed("in memory", self.broken)
 
@@ -105,31 +105,31 @@ class MemorySession:
     async def open(self) -> None:
         """Begin a lease. Waits for the end of an earlier one of the same name."""
         store, loop = self._store, asyncio.get_running_loop()
-        await self._call(leased=False)
+        await self._simulate_round_trip(leased=False)
         if store.leases.get(self._node, (None,))[0] is self._lease:
             store.end(self._node)
-        end = loop.time() + 1.5 * self.lease_seconds
+        deadline = loop.time() + 1.5 * self.lease_seconds
         while self._node in store.leases:
-            if loop.time() >= end:
+            if loop.time() >= deadline:
                 raise StoreFailed("in memory", f"another system is called {self._node!r}")
             await asyncio.sleep(0.1)
-            await self._call(leased=False)
+            await self._simulate_round_trip(leased=False)
         self._lease = object()
         store.leases[self._node] = self._lease, loop.time() + self.lease_seconds
 
     async def renew(self) -> None:
         """Extend the lease."""
-        await self._call()
+        await self._simulate_round_trip()
         self._store.leases[self._node] = self._lease, asyncio.get_running_loop().time() + self.lease_seconds
 
     async def claim(self, keys: Sequence[str], address: str) -> list[Holder]:
         """Take each of ``keys`` that nobody holds. Returns who holds them now."""
-        await self._call()
+        await self._simulate_round_trip()
         return [self._store.claims.setdefault(key, Holder(self._node, address)) for key in keys]
 
     async def release(self, keys: Sequence[str]) -> None:
         """Give up claims."""
-        await self._call()
+        await self._simulate_round_trip()
         for key in keys:
             holder = self._store.claims.get(key)
             if holder is not None and holder.node == self._node:
@@ -137,17 +137,17 @@ class MemorySession:
 
     async def load(self, keys: Sequence[str]) -> list[Stored]:
         """The state of each of ``keys`` and the events after it."""
-        await self._call()
+        await self._simulate_round_trip()
         return await self._store.states.load(keys)
 
     async def scan(self, prefix: str) -> list[tuple[str, bytes]]:
         """The keys that begin with ``prefix``, in order, with their states."""
-        await self._call()
+        await self._simulate_round_trip()
         return await self._store.states.scan(prefix)
 
     async def commit(self, changes: Sequence[Change]) -> None:
         """Store all ``changes``."""
-        await self._call()
+        await self._simulate_round_trip()
         self._store.states.apply(changes)
 
     async def close(self) -> None:
@@ -155,7 +155,7 @@ class MemorySession:
         if self._store.leases.get(self._node, (None,))[0] is self._lease:
             self._store.end(self._node)
 
-    async def _call(self, *, leased: bool = True) -> None:
+    async def _simulate_round_trip(self, *, leased: bool = True) -> None:
         """A round trip. The call takes effect after it, unless the lease under which it began is over."""
         store, lease = self._store, self._lease
         await asyncio.sleep(store.delay())

@@ -19,11 +19,11 @@ from asyncio.subprocess import PIPE
 from pathlib import Path
 from typing import Any
 
-from orchestrator.cli.bench import machine
+from orchestrator.cli.bench import describe_machine
 from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import ENDPOINTSLICES, SERVICES
-from orchestrator.client.kubeconfig import load
+from orchestrator.client.kubeconfig import load_kubeconfig
 from orchestrator.client.requests import create
 
 RESULT = Path(__file__).parents[1] / "results" / "endpoints.json"
@@ -52,14 +52,14 @@ def main() -> int:
         "p99_ms": round(1000 * statistics.quantiles(took, n=100)[98], 1),
         "highest_ms": round(1000 * max(took), 1),
     }
-    RESULT.write_text(json.dumps({"machine": machine(), **figures}, indent=1) + "\n")
+    RESULT.write_text(json.dumps({"machine": describe_machine(), **figures}, indent=1) + "\n")
     print("  ".join(f"{name} {value}" for name, value in figures.items()))
     return 0
 
 
 async def measured(kubeconfig: Path, services: int, changes: int) -> list[float]:
     """Seconds of each change."""
-    transport = HttpTransport(load(kubeconfig))
+    transport = HttpTransport(load_kubeconfig(kubeconfig))
     client = Client(transport)
     monitor = await asyncio.create_subprocess_exec("nft", "monitor", "new", "elements", stdout=PIPE)
     assert monitor.stdout is not None

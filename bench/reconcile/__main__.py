@@ -13,7 +13,7 @@ import sys
 from pathlib import Path
 
 from bench.reconcile.plots import curve_of, growth
-from orchestrator.bench.cell import CELLS, LONG, SHORT_CHURN_SECONDS
+from orchestrator.bench.cell import CELLS, LONG_CELLS, SHORT_CHURN_SECONDS
 
 RESULTS = Path(__file__).parents[1] / "results"
 
@@ -28,7 +28,7 @@ def main() -> int:
     if unknown := sorted(set(options.cells) - set(CELLS)):
         parser.error(f"expected cells of {', '.join(CELLS)}, found {', '.join(unknown)}")
     code = 0
-    for name in options.cells or [name for name in CELLS if not (options.short and name in LONG)]:
+    for name in options.cells or [name for name in CELLS if not (options.short and name in LONG_CELLS)]:
         print(f"== {name}", flush=True)
         path = RESULTS / f"reconcile-{name}.json"
         command = [sys.executable, "-m", "orchestrator.cli.main", "bench", "reconcile", "--cell", name]

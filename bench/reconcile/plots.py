@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from orchestrator.bench.cell import GROWTH
+from orchestrator.bench.cell import GROWTH_SERIES
 
 Report = dict[str, Any]
 
@@ -28,7 +28,7 @@ def growth(reports: dict[str, Report], path: Path) -> None:
     """Draws CPU time and memory per pod against the number of pods (on 5,000 nodes) and of nodes (with 5,000 pods)."""
     pyplot = _pyplot()
     figure, rows = pyplot.subplots(2, 2, figsize=(10, 8))
-    for column, (size, cells) in enumerate(GROWTH.items()):
+    for column, (size, cells) in enumerate(GROWTH_SERIES.items()):
         found = [reports[name] for name in cells if name in reports]
         for panel, cost, words in zip(rows[:, column], (_best, _kilobytes), COSTS, strict=True):
             points = sorted((report["cell"][size], cost(report)) for report in found)

@@ -23,11 +23,11 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from orchestrator.cli.bench import machine
+from orchestrator.cli.bench import describe_machine
 from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import ENDPOINTSLICES, INGRESSES, SERVICES
-from orchestrator.client.kubeconfig import load
+from orchestrator.client.kubeconfig import load_kubeconfig
 from orchestrator.daemon.datadir import read_record
 from orchestrator.daemon.ports import free_port
 
@@ -77,7 +77,7 @@ def main() -> int:
         "requests": round(best["podium"]["per_second"] / best["nginx"]["per_second"], 3),
         "cpu": round(cost["podium"] / cost["nginx"], 1),
     }
-    RESULT.write_text(json.dumps({"machine": machine(), "ratio": ratio, "rounds": rounds}, indent=1) + "\n")
+    RESULT.write_text(json.dumps({"machine": describe_machine(), "ratio": ratio, "rounds": rounds}, indent=1) + "\n")
     for name in others:
         print(name, *(f"{key} {value}" for key, value in best[name].items()), f"lowest cpu_us {cost[name]}")
     print("podium / nginx", ratio)
@@ -117,7 +117,7 @@ def podium(folder: Path, behind: int) -> Iterator[tuple[str, int]]:
 
 async def serve(kubeconfig: Path, behind: int) -> str:
     """Create an Ingress that leads to the port ``behind`` of this machine. Returns the address of the router."""
-    transport = HttpTransport(load(kubeconfig))
+    transport = HttpTransport(load_kubeconfig(kubeconfig))
     client = Client(transport)
     meta = {"name": "web", "namespace": "default"}
     labelled = meta | {"labels": {"kubernetes.io/service-name": "web"}}

@@ -16,10 +16,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from orchestrator.cli.bench import machine
-from orchestrator.proxy.nftables.ruleset import changes, replacement
-from orchestrator.proxy.portals import Place, Portal, portals
-from orchestrator.proxy.translation import translation
+from orchestrator.cli.bench import describe_machine
+from orchestrator.proxy.nftables.ruleset import build_diff_commands, build_replace_commands
+from orchestrator.proxy.portals import ProxyLocation, ServicePort, build_service_ports
+from orchestrator.proxy.translation import build_dnat_ruleset
 
 RESULT = Path(__file__).parents[1] / "results" / "rules.json"
 TABLE = "inet podium-bench"
@@ -32,7 +32,7 @@ def main() -> int:
     parser.add_argument("--services", type=int, nargs="*", default=[1000, 5000])
     options = parser.parse_args()
     rounds = [measured(count) for count in options.services]
-    RESULT.write_text(json.dumps({"machine": machine(), "rounds": rounds}, indent=1) + "\n")
+    RESULT.write_text(json.dumps({"machine": describe_machine(), "rounds": rounds}, indent=1) + "\n")
     for each in rounds:
         print("  ".join(f"{name} {value}" for name, value in each.items()))
     return 0
@@ -41,20 +41,22 @@ def main() -> int:
 def measured(count: int) -> dict[str, float]:
     """Milliseconds for all Services, and for a change of the endpoints of one."""
     services = [objects(number, ENDPOINTS) for number in range(count)]
-    made: list[Portal] = []
-    first = spent(lambda: made.extend(one for each in services for one in portals(*each, Place()).values()))
-    held = translation([])
+    made: list[ServicePort] = []
+    first = spent(
+        lambda: made.extend(one for each in services for one in build_service_ports(*each, ProxyLocation()).values())
+    )
+    held = build_dnat_ruleset([])
     commands: list[str] = []
 
     def build() -> None:
         nonlocal held
-        held = translation(made)
-        commands.append(replacement(TABLE, held))
+        held = build_dnat_ruleset(made)
+        commands.append(build_replace_commands(TABLE, held))
 
     def change() -> None:
         at = count // 2
-        made[at] = next(iter(portals(*objects(at, ENDPOINTS - 1), Place()).values()))
-        commands.append(changes(TABLE, held, translation(made)))
+        made[at] = next(iter(build_service_ports(*objects(at, ENDPOINTS - 1), ProxyLocation()).values()))
+        commands.append(build_diff_commands(TABLE, held, build_dnat_ruleset(made)))
 
     first += spent(build)
     then = spent(change)

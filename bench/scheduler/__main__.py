@@ -59,31 +59,31 @@ def _in_a_process(cell: Cell, options: argparse.Namespace) -> dict[str, Any]:
 
 def _run(cell: Cell, options: argparse.Namespace) -> dict[str, Any]:
     from bench.scheduler.driver import measure
-    from orchestrator.bench.hops import Hops
+    from orchestrator.bench.hops import CpuProfiler
     from orchestrator.daemon.loop import new_loop
-    from orchestrator.daemon.process import tune
+    from orchestrator.daemon.process import tune_process
 
-    tune()
-    hops = Hops() if options.profile else None
+    tune_process()
+    hops = CpuProfiler() if options.profile else None
     with (
         tempfile.TemporaryDirectory(prefix="podium-bench-") as scratch,
         asyncio.Runner(loop_factory=new_loop) as runner,
     ):
         record = runner.run(measure(cell, Path(scratch), hops, https=options.https))
     if hops is not None:
-        print(hops.table(record["pods"]))
-        hops.write(options.profile)
+        print(hops.format_table(record["pods"]))
+        hops.write_folded_stacks(options.profile)
     return record
 
 
 def _write(records: list[dict[str, Any]], options: argparse.Namespace) -> None:
     from bench.scheduler.report import plot, table
-    from orchestrator.cli.bench import machine
+    from orchestrator.cli.bench import describe_machine
 
     print(table(records))
     options.results.mkdir(parents=True, exist_ok=True)
     cells = ",\n".join(json.dumps(record) for record in records)
-    head = json.dumps({"machine": machine(), "scale": options.scale})
+    head = json.dumps({"machine": describe_machine(), "scale": options.scale})
     name = "scheduler-https" if options.https else "scheduler"
     (options.results / f"{name}.json").write_text(f'{head[:-1]}, "cells": [\n{cells}\n]}}\n')
     (options.results / f"{name}.txt").write_text(table(records) + "\n")

@@ -22,14 +22,14 @@ from bench.scheduler import shapes
 from bench.scheduler.cells import Cell, Churn, Delete, Namespaces, Nodes, Pods, Service
 from bench.scheduler.recount import recount
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.bench.hops import Hops
-from orchestrator.client.client import Client, raised
+from orchestrator.bench.hops import CpuProfiler
+from orchestrator.client.client import Client, raise_for_status
 from orchestrator.client.kinds import NAMESPACES, NODES, PODS, PRIORITYCLASSES, SERVICEACCOUNTS, SERVICES, Kind
-from orchestrator.client.protocol import Request, Want
+from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, delete, patch
-from orchestrator.client.view import Parts, View
-from orchestrator.composition.cluster import Cluster
-from orchestrator.composition.pki import prepare
+from orchestrator.client.view import PartDecoder, View
+from orchestrator.composition.cluster import ClusterRuntime
+from orchestrator.composition.pki import load_or_create_pki
 from orchestrator.composition.specs import RESTARTS
 from orchestrator.daemon.config import ClusterConfig
 from orchestrator.daemon.ports import free_port
@@ -42,7 +42,7 @@ CLIENTS = 4
 POLL_SECONDS = 0.005
 TIMEOUT_SECONDS = 900.0
 BOUND = "bench-bound"
-_PARTS = Parts()
+_PARTS = PartDecoder()
 
 
 def bound(view: View) -> tuple[str, ...]:
@@ -52,14 +52,14 @@ def bound(view: View) -> tuple[str, ...]:
     return (view.namespace,)
 
 
-class SchedulingCluster(Cluster):
+class SchedulingCluster(ClusterRuntime):
     """A cluster without controllers and kubelets."""
 
-    def _control_plane(self) -> Supervisor:
-        scheduler = self._member("scheduler", "scheduler")
+    def _build_control_plane_supervisor(self) -> Supervisor:
+        scheduler = self._build_component_spec("scheduler", "scheduler")
         return Supervisor(one_for_one, RESTARTS, children=[scheduler])
 
-    def _fleet(self) -> list[ChildSpec]:
+    def _build_fleet_specs(self) -> list[ChildSpec]:
         return []
 
 
@@ -107,7 +107,9 @@ class Outside:
 class Driver:
     """Runs the steps of a cell. ``outside``: creates the measured pods. If None they are created here, by mailbox."""
 
-    def __init__(self, cluster: Cluster, hops: Hops | None = None, outside: Outside | None = None) -> None:
+    def __init__(
+        self, cluster: ClusterRuntime, hops: CpuProfiler | None = None, outside: Outside | None = None
+    ) -> None:
         self._cluster = cluster
         self._client: Client = cluster.client
         self._hops = hops
@@ -153,10 +155,13 @@ class Driver:
         zones = step.zones or ("",)
         room = "90000" if step.name else "110"
         made = [shapes.node(name, zone=zones[index % len(zones)], pods=room) for index, name in enumerate(names)]
-        await self._send([create(NODES, each, want=Want.REVISION) for each in made])
+        await self._send([create(NODES, each, want=ResponseDetail.REVISION) for each in made])
         # Admission taints new nodes as not ready. No node controller runs here, so remove the taint.
         await self._send(
-            [patch(NODES, name, "", {"spec": {"taints": taints or None}}, want=Want.REVISION) for name in names]
+            [
+                patch(NODES, name, "", {"spec": {"taints": taints or None}}, want=ResponseDetail.REVISION)
+                for name in names
+            ]
         )
 
     async def _namespace(self, name: str, team: str = "") -> None:
@@ -172,7 +177,7 @@ class Driver:
                 await self._namespace(names[0])
         before = {name: self._pods.count(BOUND, name) for name in names}
         shape = shapes.PODS[step.shape]
-        want = Want.OBJECT if number in self._wanted else Want.REVISION
+        want = ResponseDetail.OBJECT if number in self._wanted else ResponseDetail.REVISION
         requests = [create(PODS, shape, name, want=want) for name in names for _ in range(step.count)]
         began, cpu = time.perf_counter(), time.process_time()
         hops = self._hops if step.measured and self._hops is not None else nullcontext()
@@ -240,7 +245,7 @@ class Driver:
         async def client() -> None:
             for index, batch in waiting:
                 for response in await self._client.batch(batch):
-                    raised(response)
+                    raise_for_status(response)
                     if response.object is not None:
                         view = View(response.object, _PARTS)
                         answers[index].append((view.namespace, view.name))
@@ -262,11 +267,13 @@ def _delete(kind: Kind, name: str) -> Request:
     return delete(kind, name, "churn" if kind.namespaced else "", grace_seconds=0)
 
 
-async def measure(cell: Cell, directory: Path, hops: Hops | None = None, *, https: bool = False) -> dict[str, Any]:
+async def measure(
+    cell: Cell, directory: Path, hops: CpuProfiler | None = None, *, https: bool = False
+) -> dict[str, Any]:
     """Run ``cell`` and return its figures."""
     listen = ("127.0.0.1", free_port()) if https else None
     config = ClusterConfig(data_dir=directory, listen=listen, nodes=0, runtime="simulated")
-    pki = prepare(config, f"https://127.0.0.1:{listen[1]}", time.time()) if listen else None
+    pki = load_or_create_pki(config, f"https://127.0.0.1:{listen[1]}", time.time()) if listen else None
     async with SchedulingCluster(config, pki=pki) as cluster:
         outside = None
         if pki is not None:

@@ -18,14 +18,14 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from bench.scheduler.shapes import PODS
-from orchestrator.client.kubeconfig import Access, load
+from orchestrator.client.kubeconfig import ClusterAccess, load_kubeconfig
 
 CONNECTIONS = 100
 """Concurrent connections: enough that the round trip does not limit the rate (scheduler_perf uses 30 workers)."""
 LENGTH = b"content-length:"
 
 
-def tls(access: Access) -> ssl.SSLContext:
+def tls(access: ClusterAccess) -> ssl.SSLContext:
     context = ssl.create_default_context(cadata=access.authority.decode())
     with tempfile.NamedTemporaryFile() as pair:
         pair.write(access.certificate + b"\n" + access.key)
@@ -63,7 +63,7 @@ class Connection:
 
 
 async def serve(kubeconfig: Path) -> None:
-    access = load(kubeconfig)
+    access = load_kubeconfig(kubeconfig)
     server = urlsplit(access.server)
     host, port = server.hostname or "", server.port or 443
     context = tls(access)

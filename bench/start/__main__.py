@@ -22,13 +22,13 @@ from pathlib import Path
 from typing import Any
 
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.bench.objects import pod
-from orchestrator.cli.bench import machine
+from orchestrator.bench.objects import build_pod
+from orchestrator.cli.bench import describe_machine
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import NAMESPACES, PODS
-from orchestrator.client.kubeconfig import load
+from orchestrator.client.kubeconfig import load_kubeconfig
 from orchestrator.daemon.ports import free_port
 
 RESULT = Path(__file__).parents[1] / "results" / "start.json"
@@ -47,7 +47,7 @@ def main() -> int:
     options = parser.parse_args()
     rounds = [started(0.0) for _ in range(options.rounds - 1)]
     rounds.append(started(options.idle_seconds))
-    report = {"machine": machine(), "rounds": rounds, "best": best(rounds)}
+    report = {"machine": describe_machine(), "rounds": rounds, "best": best(rounds)}
     RESULT.parent.mkdir(parents=True, exist_ok=True)
     RESULT.write_text(json.dumps(report, indent=1) + "\n")
     for name in rounds[-1]:
@@ -89,12 +89,12 @@ def started(idle_seconds: float) -> dict[str, float]:
 
 
 async def _watched(kubeconfig: Path, began: float) -> dict[str, float]:
-    transport = HttpTransport(load(kubeconfig))
+    transport = HttpTransport(load_kubeconfig(kubeconfig))
     client = Client(transport)
     try:
         await _insist(lambda: client.get(NAMESPACES, "default"), began)
         answered = time.perf_counter() - began
-        await _insist(lambda: client.create(PODS, pod("first"), "default"), began)
+        await _insist(lambda: client.create(PODS, build_pod("first"), "default"), began)
         created = time.perf_counter() - began
         while (await client.get(PODS, "first", "default")).get("status", {}).get("phase") != "Running":
             _check(began)

@@ -20,7 +20,7 @@ from typing import Any
 from actors import Mailbox, Ref, System, child
 from bench.store.machine import facts
 from orchestrator.daemon.loop import new_loop
-from orchestrator.daemon.process import tune
+from orchestrator.daemon.process import tune_process
 from orchestrator.memory.large_pages import LargePages, resident_bytes
 from orchestrator.store.protocol import Batch, Change, Range, StoreStatus
 from orchestrator.store.sqlite_log import SqliteLog
@@ -76,9 +76,9 @@ async def settled() -> None:
     """Wait for the work that follows the filling: checkpoints, a snapshot, and the merging of memory pages, which the
     housekeeper does in a daemon."""
     pages, quiet = LargePages(), 0
-    pages.due()
-    while pages.due():
-        await asyncio.to_thread(pages.join)
+    pages.is_merge_due()
+    while pages.is_merge_due():
+        await asyncio.to_thread(pages.merge)
     for _ in range(MAX_WINDOWS):
         cpu = time.process_time()
         await asyncio.sleep(WINDOW_SECONDS)
@@ -139,7 +139,7 @@ async def restarted(path: str) -> dict[str, float]:
 
 
 def run(work: Any) -> Any:
-    tune()
+    tune_process()
     with asyncio.Runner(loop_factory=new_loop) as runner:
         return runner.run(work)
 

@@ -11,12 +11,12 @@ In reading order:
 
 - ``schema``: resources and types, read from ``generated/``
 - ``strategy``, ``rules``: what the rules of a kind consist of, and where they are found
-- ``core/`` and the modules named after API groups: the rules; ``cells``, ``counts``, ``kind_warnings`` and
-  ``status_conditions`` are shared by them
+- ``core/`` and the modules named after API groups: the rules; ``table_cells``, ``workload_validation``,
+  ``kind_warnings`` and ``status_conditions`` are shared by them
 - ``jsontext``, ``yamltext``, ``protobuf``, ``protobuf_writer``, ``wire``: request and response bodies
-- ``check``, ``decoding``, ``zeros``: decoding as Go does it, with pruning and zero values
+- ``conformance``, ``decoding``, ``zeros``: decoding as Go does it, with pruning and zero values
 - ``cel/``: the language of validation rules and of admission
-- ``admission_cel``, ``admission_language``, ``admission_rules``, ``type_checking``: the expressions of webhooks and
+- ``admission_cel``, ``admission_compiler``, ``admission_rules``, ``type_checking``: the expressions of webhooks and
   policies, the rules by which they match, and type warnings for policies
 - ``custom/``, ``openapi_types``: kinds that CustomResourceDefinitions add
 - ``discovery``, ``openapi`` and ``openapi_*``: documents that tell clients what is served

@@ -2,7 +2,7 @@
 
 All see ``object``, ``oldObject``, ``request`` (an ``AdmissionRequest`` without the objects), ``namespaceObject`` and
 ``authorizer``. Policies also have ``variables`` and, with a ``paramKind``, ``params``. The language itself, in
-``admission_language``, is imported with the first expression.
+``admission_compiler``, is imported with the first expression.
 
 Source: ``apiserver/pkg/admission/plugin/cel`` in kubernetes/kubernetes.
 """
@@ -11,22 +11,22 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from orchestrator.api.admission_terms import Decide, Scope
+from orchestrator.api.admission_terms import AccessDecider, PolicyScope
 from orchestrator.apimachinery.encoded import Object
 
 if TYPE_CHECKING:
-    from orchestrator.api.admission_language import Activation, Language
+    from orchestrator.api.admission_language import Activation, AdmissionCompiler
 
 
-def language(scope: Scope | None = None) -> Language:
+def get_admission_compiler(scope: PolicyScope | None = None) -> AdmissionCompiler:
     """The compiler for the expressions of a policy, or for those of webhooks if ``scope`` is None."""
-    from orchestrator.api.admission_language import language
+    from orchestrator.api.admission_language import get_admission_compiler
 
-    return language(scope)
+    return get_admission_compiler(scope)
 
 
-def activation(scope: Scope | None, values: Object, decide: Decide) -> Activation:
+def create_activation(scope: PolicyScope | None, values: Object, decide: AccessDecider) -> Activation:
     """The evaluator of expressions for one request. ``values`` has the variables, except ``authorizer``."""
     from orchestrator.api.admission_language import Activation
 
-    return Activation(language(scope), values, decide)
+    return Activation(get_admission_compiler(scope), values, decide)

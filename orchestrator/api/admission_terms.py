@@ -8,7 +8,7 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 
-Decide = Callable[[Object], str | None]
+AccessDecider = Callable[[Object], str | None]
 """Answers an access check of an expression with the reason why it is allowed, or None. The check is an object with
 ``verb`` and either ``path`` or the fields of a resource, and with ``serviceAccount`` if it is not about the caller."""
 
@@ -18,7 +18,7 @@ MATCH_BUDGET = 2_500_000
 """The total CEL cost that match conditions may have for one request."""
 
 
-class Scope(msgspec.Struct, frozen=True):
+class PolicyScope(msgspec.Struct, frozen=True):
     """The additional variables of a policy's expressions, which webhook expressions do not have."""
 
     params: bool = False
@@ -26,15 +26,15 @@ class Scope(msgspec.Struct, frozen=True):
     """The name and the expression of each variable. An expression may use the variables before it."""
 
 
-Returns = tuple[str, ...]
+ResultTypes = tuple[str, ...]
 """The types that a result may have. An empty tuple allows every type."""
 
-BOOL: Returns = ("bool",)
-TEXT: Returns = ("string",)
-TEXT_OR_NULL: Returns = ("string", "null_type")
-ANY: Returns = ()
-CONFIGURATION: Returns = ("Object",)
-PATCH: Returns = ("list(JSONPatch)",)
+BOOL: ResultTypes = ("bool",)
+TEXT: ResultTypes = ("string",)
+TEXT_OR_NULL: ResultTypes = ("string", "null_type")
+ANY: ResultTypes = ()
+CONFIGURATION: ResultTypes = ("Object",)
+PATCH: ResultTypes = ("list(JSONPatch)",)
 
 
 class OutOfBudget(Exception):

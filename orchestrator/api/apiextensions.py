@@ -5,22 +5,22 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from orchestrator.api.cells import columns, name_of
+from orchestrator.api.cells import name_of, parse_columns
 from orchestrator.api.custom.declaration import approval_errors, bundle_errors, conversion_errors, version_errors
-from orchestrator.api.custom.ineffective import ineffective
-from orchestrator.api.custom.vetting import is_cost_error, status_errors, vet
+from orchestrator.api.custom.ineffective import warn_ineffective_settings
+from orchestrator.api.custom.vetting import is_cost_error, validate_schema, validate_status_root
 from orchestrator.api.strategy import Rules, setdefault, spec_changed
-from orchestrator.api.zeros import zero_status
+from orchestrator.api.zeros import build_zero_status
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, immutable, invalid, not_supported, required
-from orchestrator.apimachinery.names import dns_1035_label, dns_subdomain
+from orchestrator.apimachinery.field import FieldError, Path, invalid, not_supported, required, validate_immutable
+from orchestrator.apimachinery.names import check_dns_1035_label, check_dns_subdomain
 from orchestrator.apimachinery.tables import Column
 
 _SPEC = Path("spec")
-_SHARED = _SPEC.child("validation", "openAPIV3Schema")
+_SHARED_SCHEMA_PATH = _SPEC.child("validation", "openAPIV3Schema")
 
 
-def _default(obj: Object) -> None:
+def _set_crd_defaults(obj: Object) -> None:
     spec = obj.setdefault("spec", {})
     names = spec.setdefault("names", {})
     kind = names.get("kind") or ""
@@ -38,39 +38,39 @@ def _default(obj: Object) -> None:
         setdefault(service, "port", 443)
 
 
-def _storage_version(obj: Object) -> str:
+def _find_storage_version(obj: Object) -> str:
     versions = (obj.get("spec") or {}).get("versions") or ()
-    return next((each.get("name", "") for each in versions if each.get("storage")), "")
+    return next((version.get("name", "") for version in versions if version.get("storage")), "")
 
 
-def _initial(obj: Object) -> Object:
-    status = zero_status(obj) or {}
-    status["storedVersions"] = [_storage_version(obj)]
+def _build_initial_status(obj: Object) -> Object:
+    status = build_zero_status(obj) or {}
+    status["storedVersions"] = [_find_storage_version(obj)]
     status["conditions"] = []  # `kubectl wait` fails on null, and it may run before the first condition is set
     return status
 
 
-def _update(new: Object, old: Object) -> None:
+def _record_stored_version(new: Object, old: Object) -> None:
     """Adds a new storage version to ``status.storedVersions``."""
-    status, version = old.get("status"), _storage_version(new)
+    status, version = old.get("status"), _find_storage_version(new)
     if status is not None and version and version not in (status.get("storedVersions") or ()):
         new["status"] = {**status, "storedVersions": [*(status.get("storedVersions") or ()), version]}
 
 
-def _check(obj: Object) -> list[FieldError]:
+def _validate_crd(obj: Object) -> list[FieldError]:
     spec = obj.get("spec") or {}
     names, group = spec.get("names") or {}, spec.get("group") or ""
     errors: list[FieldError] = []
-    wanted = f"{names.get('plural', '')}.{group}"
-    if obj["metadata"].get("name") not in (None, wanted):
+    expected_name = f"{names.get('plural', '')}.{group}"
+    if obj["metadata"].get("name") not in (None, expected_name):
         text = 'must be spec.names.plural+"."+spec.group'
         errors.append(invalid("metadata.name", obj["metadata"].get("name"), text))
     if not group:
         errors.append(required(_SPEC.child("group")))
     else:
-        faults = dns_subdomain(group)
-        errors.extend(invalid(_SPEC.child("group"), group, text) for text in faults)
-        if not faults and "." not in group:
+        messages = check_dns_subdomain(group)
+        errors.extend(invalid(_SPEC.child("group"), group, text) for text in messages)
+        if not messages and "." not in group:
             errors.append(invalid(_SPEC.child("group"), group, "should be a domain with at least one dot"))
     if not spec.get("scope"):
         errors.append(required(_SPEC.child("scope")))
@@ -83,15 +83,17 @@ def _check(obj: Object) -> list[FieldError]:
         else:
             mixed = "may have mixed case, but should otherwise match: " if key in ("kind", "listKind") else ""
             text = name.lower() if mixed else name
-            errors.extend(invalid(_SPEC.child("names", key), name, mixed + fault) for fault in dns_1035_label(text))
+            errors.extend(
+                invalid(_SPEC.child("names", key), name, mixed + message) for message in check_dns_1035_label(text)
+            )
     for key in ("shortNames", "categories"):
         for position, name in enumerate(names.get(key) or ()):
-            place = _SPEC.child("names", key).index(position)
-            errors.extend(invalid(place, name, fault) for fault in dns_1035_label(name))
+            name_path = _SPEC.child("names", key).index(position)
+            errors.extend(invalid(name_path, name, message) for message in check_dns_1035_label(name))
     if names.get("kind") and names["kind"] == names.get("listKind"):
         text = "kind and listKind may not be the same"
         errors.append(invalid(_SPEC.child("names", "listKind"), names["listKind"], text))
-    errors.extend(_check_versions(spec.get("versions") or []))
+    errors.extend(_validate_versions(spec.get("versions") or []))
     if spec.get("conversion") is not None:
         errors.extend(conversion_errors(spec["conversion"], _SPEC.child("conversion")))
     if spec.get("preserveUnknownFields"):
@@ -100,30 +102,33 @@ def _check(obj: Object) -> list[FieldError]:
     return errors
 
 
-def _check_new(obj: Object) -> list[FieldError]:
+def _validate_new_crd(obj: Object) -> list[FieldError]:
     errors = list(approval_errors(obj, None))
-    if not any(each.get("storage") for each in obj["spec"].get("versions") or ()):
+    if not any(version.get("storage") for version in obj["spec"].get("versions") or ()):
         errors.append(invalid("status.storedVersions", None, "must have at least one stored version"))
     return errors
 
 
-def _check_versions(versions: list[Object]) -> list[FieldError]:
+def _validate_versions(versions: list[Object]) -> list[FieldError]:
     path = _SPEC.child("versions")
     errors: list[FieldError] = []
-    names = [each.get("name") or "" for each in versions]
-    shared = _shared_schema(versions)
+    names = [entry.get("name") or "" for entry in versions]
+    shared = _find_shared_schema(versions)
     if shared is not None:
-        errors.extend(_check_schema(shared, _SHARED, versions))
+        errors.extend(_validate_schema(shared, _SHARED_SCHEMA_PATH, versions))
     for position, version in enumerate(versions):
-        place = path.index(position)
-        errors.extend(invalid(place.child("name"), names[position], t) for t in dns_1035_label(names[position]))
+        version_path = path.index(position)
+        errors.extend(
+            invalid(version_path.child("name"), names[position], message)
+            for message in check_dns_1035_label(names[position])
+        )
         schema = (version.get("schema") or {}).get("openAPIV3Schema")
         if not schema:
-            errors.append(required(place.child("schema", "openAPIV3Schema")))
+            errors.append(required(version_path.child("schema", "openAPIV3Schema")))
         elif shared is None:
-            errors.extend(_check_schema(schema, place.child("schema", "openAPIV3Schema"), [version]))
-        errors.extend(version_errors(version, place))
-    if sum(bool(each.get("storage")) for each in versions) != 1:
+            errors.extend(_validate_schema(schema, version_path.child("schema", "openAPIV3Schema"), [version]))
+        errors.extend(version_errors(version, version_path))
+    if sum(bool(entry.get("storage")) for entry in versions) != 1:
         text = "must have exactly one version marked as storage version"
         errors.append(invalid(path, versions or None, text))
     if len(set(names)) != len(names):
@@ -131,43 +136,43 @@ def _check_versions(versions: list[Object]) -> list[FieldError]:
     return errors
 
 
-def _check_schema(schema: Object, path: Path, versions: list[Object]) -> list[FieldError]:
+def _validate_schema(schema: Object, path: Path, versions: list[Object]) -> list[FieldError]:
     """The errors in a schema that ``versions`` have."""
-    has_status = any("status" in (each.get("subresources") or {}) for each in versions)
-    return (status_errors(schema, path) if has_status else []) + vet(schema, path)
+    has_status = any("status" in (version.get("subresources") or {}) for version in versions)
+    return (validate_status_root(schema, path) if has_status else []) + validate_schema(schema, path)
 
 
-def _shared_schema(versions: list[Object]) -> Object | None:
+def _find_shared_schema(versions: list[Object]) -> Object | None:
     """The schema that all versions share, or None. As in Kubernetes, a shared schema's errors are reported once."""
-    schemas = [(each.get("schema") or {}).get("openAPIV3Schema") for each in versions]
+    schemas = [(version.get("schema") or {}).get("openAPIV3Schema") for version in versions]
     first: Object | None = schemas[0] if schemas else None
-    return first if first and all(each == first for each in schemas) else None
+    return first if first and all(schema == first for schema in schemas) else None
 
 
-def _check_update(new: Object, old: Object) -> list[FieldError]:
+def _validate_crd_update(new: Object, old: Object) -> list[FieldError]:
     after, before = new.get("spec") or {}, old.get("spec") or {}
     names, names_before = after.get("names") or {}, before.get("names") or {}
     errors: list[FieldError] = []
     if _is_established(old):
-        errors += immutable(_SPEC.child("scope"), after.get("scope"), before.get("scope"))
-        errors += immutable(_SPEC.child("names", "kind"), names.get("kind"), names_before.get("kind"))
+        errors += validate_immutable(_SPEC.child("scope"), after.get("scope"), before.get("scope"))
+        errors += validate_immutable(_SPEC.child("names", "kind"), names.get("kind"), names_before.get("kind"))
         conversion, path = after.get("conversion") or {}, _SPEC.child("conversion")
         if not any(bundle_errors(before.get("conversion") or {}, path)):
             errors.extend(bundle_errors(conversion, path))
-    errors += immutable(_SPEC.child("group"), after.get("group"), before.get("group"))
-    errors += immutable(_SPEC.child("names", "plural"), names.get("plural"), names_before.get("plural"))
-    errors.extend(_check_stored(new))
+    errors += validate_immutable(_SPEC.child("group"), after.get("group"), before.get("group"))
+    errors += validate_immutable(_SPEC.child("names", "plural"), names.get("plural"), names_before.get("plural"))
+    errors.extend(_validate_stored_versions(new))
     errors.extend(approval_errors(new, old))
     return errors
 
 
-def _version_names(obj: Object) -> set[str | None]:
-    return {each.get("name") for each in (obj.get("spec") or {}).get("versions") or ()}
+def _collect_version_names(obj: Object) -> set[str | None]:
+    return {version.get("name") for version in (obj.get("spec") or {}).get("versions") or ()}
 
 
-def _check_stored(obj: Object) -> Iterator[FieldError]:
+def _validate_stored_versions(obj: Object) -> Iterator[FieldError]:
     """Validates that every version in ``status.storedVersions`` is still in ``spec.versions``."""
-    path, names = Path("status").child("storedVersions"), _version_names(obj)
+    path, names = Path("status").child("storedVersions"), _collect_version_names(obj)
     for position, version in enumerate((obj.get("status") or {}).get("storedVersions") or ()):
         if version not in names:
             text = (
@@ -180,16 +185,16 @@ def _check_stored(obj: Object) -> Iterator[FieldError]:
 
 def _is_established(obj: Object) -> bool:
     conditions = (obj.get("status") or {}).get("conditions") or ()
-    return any(each.get("type") == "Established" and each.get("status") == "True" for each in conditions)
+    return any(condition.get("type") == "Established" and condition.get("status") == "True" for condition in conditions)
 
 
-def _row(obj: Object, now: float) -> list[Any]:
+def _build_crd_row(obj: Object, now: float) -> list[Any]:
     spec = obj.get("spec") or {}
     names = spec.get("names") or {}
     versions = [
-        f"{each.get('name')}(storage)" if each.get("storage") else each.get("name", "")
-        for each in spec.get("versions") or ()
-        if each.get("served") or each.get("storage")
+        f"{version.get('name')}(storage)" if version.get("storage") else version.get("name", "")
+        for version in spec.get("versions") or ()
+        if version.get("served") or version.get("storage")
     ]
     return [
         name_of(obj),
@@ -203,62 +208,68 @@ def _row(obj: Object, now: float) -> list[Any]:
     ]
 
 
-def _warn(obj: Object) -> list[str]:
+def _collect_schema_warnings(obj: Object) -> list[str]:
     versions = obj["spec"].get("versions") or ()
-    return ineffective((each.get("schema") or {}).get("openAPIV3Schema") or {} for each in versions)
+    return warn_ineffective_settings((version.get("schema") or {}).get("openAPIV3Schema") or {} for version in versions)
 
 
-def _in_schema(error: FieldError) -> str:
+def _strip_to_schema_root(error: FieldError) -> str:
     """The text of an error from the root of its schema on, the same for all versions; "" for other errors."""
     return str(error).partition(".openAPIV3Schema")[2] if ".openAPIV3Schema" in error.field else ""
 
 
-class _DefinitionRules(Rules):
+class _CrdRules(Rules):
     __slots__ = ()
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
         """Ignores what an earlier release may have accepted: the errors that the stored schemas have too, and CEL cost
         errors in unchanged schemas."""
         errors = Rules.validate_update(self, new, old)
-        if all((each.get("spec") or {}).get("conversion") == {} for each in (new, old)):  # Earlier versions stored it.
-            errors = [each for each in errors if each.field != "spec.conversion.strategy"]
-        if any(map(_in_schema, errors)):
-            stored = set(map(_in_schema, _check(old))) - {""}
-            errors = [each for each in errors if is_cost_error(each) or _in_schema(each) not in stored]
-        before = {each.get("name"): each.get("schema") for each in (old.get("spec") or {}).get("versions") or ()}
+        if all((crd.get("spec") or {}).get("conversion") == {} for crd in (new, old)):  # Earlier versions stored it.
+            errors = [error for error in errors if error.field != "spec.conversion.strategy"]
+        if any(map(_strip_to_schema_root, errors)):
+            stored = set(map(_strip_to_schema_root, _validate_crd(old))) - {""}
+            errors = [error for error in errors if is_cost_error(error) or _strip_to_schema_root(error) not in stored]
+        old_schemas = {
+            version.get("name"): version.get("schema") for version in (old.get("spec") or {}).get("versions") or ()
+        }
         versions = enumerate((new.get("spec") or {}).get("versions") or ())
-        same = [place for place, each in versions if each.get("schema") == before.get(each.get("name"))]
-        places = tuple(str(_SPEC.child("versions").index(place)) for place in same) + ((str(_SHARED),) if same else ())
-        return [each for each in errors if not (each.field.startswith(places) and is_cost_error(each))]
+        unchanged = [
+            index for index, version in versions if version.get("schema") == old_schemas.get(version.get("name"))
+        ]
+        unchanged_paths = tuple(str(_SPEC.child("versions").index(index)) for index in unchanged) + (
+            (str(_SHARED_SCHEMA_PATH),) if unchanged else ()
+        )
+        return [error for error in errors if not (error.field.startswith(unchanged_paths) and is_cost_error(error))]
 
     def warnings(self, new: Object, old: Object | None) -> list[str]:
         """For an update, returns only the warnings that the old object did not already cause."""
-        found = Rules.warnings(self, new, old)
-        known = set(_warn(old)) if found and old is not None else set()
-        return [each for each in found if each not in known]
+        warnings = Rules.warnings(self, new, old)
+        old_warnings = set(_collect_schema_warnings(old)) if warnings and old is not None else set()
+        return [warning for warning in warnings if warning not in old_warnings]
 
 
 RULES = (
-    _DefinitionRules(
+    _CrdRules(
         group="apiextensions.k8s.io",
         kind="CustomResourceDefinition",
         namespaced=False,
         has_status=True,
         unconditional_update=False,
-        initial_status=_initial,
-        counts=spec_changed,
-        default=_default,
-        update=_update,
-        check=_check,
-        check_new=_check_new,
-        check_update=_check_update,
+        initial_status=_build_initial_status,
+        bumps_generation=spec_changed,
+        default=_set_crd_defaults,
+        update=_record_stored_version,
+        check=_validate_crd,
+        check_new=_validate_new_crd,
+        check_update=_validate_crd_update,
         columns=(
-            *columns("Name", "Scope", "Versions"),
+            *parse_columns("Name", "Scope", "Versions"),
             Column("Created At", "date"),
-            *columns("Group*", "Kind*", "ShortNames*"),
+            *parse_columns("Group*", "Kind*", "ShortNames*"),
             Column("Established", "boolean", priority=1),
         ),
-        row=_row,
-        warn=_warn,
+        row=_build_crd_row,
+        warn=_collect_schema_warnings,
     ),
 )

@@ -6,12 +6,12 @@ import base64
 from collections.abc import Mapping
 from typing import Any
 
-from orchestrator.api.cells import age_of, columns, name_of
-from orchestrator.api.schema import schema
+from orchestrator.api.cells import format_object_age, name_of, parse_columns
+from orchestrator.api.schema import load_schema
 from orchestrator.api.strategy import Rules, setdefault
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, required
-from orchestrator.apimachinery.names import dns_1035_label, dns_subdomain
+from orchestrator.apimachinery.names import check_dns_1035_label, check_dns_subdomain
 
 GROUP = "apiregistration.k8s.io"
 AUTOMANAGED = "kube-aggregator.kubernetes.io/automanaged"
@@ -50,20 +50,20 @@ VERSION_PRIORITIES = {
     ("autoscaling", "v2"): 30,
     ("flowcontrol.apiserver.k8s.io", "v1"): 21,
 }
-_STAGES = {"": 15, "beta": 12, "alpha": 9}
+_STABILITY_PRIORITIES = {"": 15, "beta": 12, "alpha": 9}
 CUSTOM_PRIORITY = 1000
 _CUSTOM = {"groupPriorityMinimum": CUSTOM_PRIORITY, "versionPriority": 100}
 _SPEC = Path("spec")
 
 
-def local_service(group: str, version: str) -> Object:
+def build_local_api_service(group: str, version: str) -> Object:
     """The APIService of a group version that this server serves itself."""
     built_in = group in GROUP_PRIORITIES
     priorities = _CUSTOM
     if built_in:
         stage = next((stage for stage in ("alpha", "beta") if stage in version), "")
-        own = VERSION_PRIORITIES.get((group, version), _STAGES[stage])
-        priorities = {"groupPriorityMinimum": GROUP_PRIORITIES[group], "versionPriority": own}
+        version_priority = VERSION_PRIORITIES.get((group, version), _STABILITY_PRIORITIES[stage])
+        priorities = {"groupPriorityMinimum": GROUP_PRIORITIES[group], "versionPriority": version_priority}
     return {
         "apiVersion": f"{GROUP}/v1",
         "kind": "APIService",
@@ -72,11 +72,15 @@ def local_service(group: str, version: str) -> Object:
     }
 
 
-def built_in_services() -> dict[str, Object]:
+def build_built_in_api_services() -> dict[str, Object]:
     """The APIServices of the built-in groups by name. Replaceable groups and that of APIServices itself have none."""
-    without = {GROUP, *REPLACEABLE}
-    versions = dict.fromkeys((each.group, each.version) for each in schema().served if each.group not in without)
-    return {service["metadata"]["name"]: service for service in (local_service(*version) for version in versions)}
+    excluded_groups = {GROUP, *REPLACEABLE}
+    versions = dict.fromkeys(
+        (resource.group, resource.version) for resource in load_schema().served if resource.group not in excluded_groups
+    )
+    return {
+        service["metadata"]["name"]: service for service in (build_local_api_service(*version) for version in versions)
+    }
 
 
 def is_obsolete(labels: Mapping[str, str], spec: Object) -> bool:
@@ -87,8 +91,8 @@ def is_obsolete(labels: Mapping[str, str], spec: Object) -> bool:
     return labels.get(AUTOMANAGED) == "onstart" and spec.get("group") in REPLACEABLE and spec.get("service") is None
 
 
-def _initial_status(obj: Object) -> Object:
-    """An APIService for an API that this server serves itself is available at once."""
+def _build_initial_status(obj: Object) -> Object:
+    """Build the status of a new APIService. An API that this server serves itself is available at once."""
     if obj["spec"].get("service") is not None:
         return {}
     condition = {
@@ -101,32 +105,32 @@ def _initial_status(obj: Object) -> Object:
     return {"conditions": [condition]}
 
 
-def _default(obj: Object) -> None:
+def _set_api_service_defaults(obj: Object) -> None:
     service = obj.setdefault("spec", {}).get("service")
     if service is not None:
         setdefault(service, "port", 443)
 
 
-def _check(obj: Object) -> list[FieldError]:
+def _validate_api_service(obj: Object) -> list[FieldError]:
     spec, errors = obj.get("spec") or {}, []
     name, group, version = obj["metadata"].get("name"), spec.get("group") or "", spec.get("version") or ""
     if name != f"{version}.{group}":
         text = f'must be `spec.version+"."+spec.group`: "{version}.{group}"'
         errors.append(invalid("metadata.name", name, text))
     if group:
-        errors.extend(invalid(_SPEC.child("group"), group, text) for text in dns_subdomain(group))
+        errors.extend(invalid(_SPEC.child("group"), group, text) for text in check_dns_subdomain(group))
     elif version != "v1":
         errors.append(required(_SPEC.child("group"), "only v1 may have an empty group and it better be legacy kube"))
-    errors.extend(invalid(_SPEC.child("version"), version, text) for text in dns_1035_label(version))
-    for key, high in (("groupPriorityMinimum", 20_000), ("versionPriority", 1000)):
+    errors.extend(invalid(_SPEC.child("version"), version, text) for text in check_dns_1035_label(version))
+    for key, maximum in (("groupPriorityMinimum", 20_000), ("versionPriority", 1000)):
         number = spec.get(key) or 0
-        if not 0 < number <= high:
-            text = f"must be positive and less than {high}"
+        if not 0 < number <= maximum:
+            text = f"must be positive and less than {maximum}"
             errors.append(invalid(_SPEC.child(key), number, text))
-    return errors + _check_server(spec)
+    return errors + _validate_backend_fields(spec)
 
 
-def _check_server(spec: Object) -> list[FieldError]:
+def _validate_backend_fields(spec: Object) -> list[FieldError]:
     """The fields that describe another server, which only APIServices with a Service may have."""
     service, bundle, insecure = spec.get("service"), spec.get("caBundle"), bool(spec.get("insecureSkipTLSVerify"))
     errors = []
@@ -138,25 +142,25 @@ def _check_server(spec: Object) -> list[FieldError]:
             text = "local APIServices may not have insecureSkipTLSVerify"
             errors.append(invalid(_SPEC.child("insecureSkipTLSVerify"), True, text))
         return errors
-    place = _SPEC.child("service")
-    errors.extend(required(place.child(key)) for key in ("namespace", "name") if not service.get(key))
+    service_path = _SPEC.child("service")
+    errors.extend(required(service_path.child(key)) for key in ("namespace", "name") if not service.get(key))
     port = service.get("port") or 0
     if not 0 < port < 65536:
         text = "port is not valid: must be between 1 and 65535, inclusive"
-        errors.append(invalid(place.child("port"), port, text))
+        errors.append(invalid(service_path.child("port"), port, text))
     if insecure and bundle:
         text = "may not be true if caBundle is present"
         errors.append(invalid(_SPEC.child("insecureSkipTLSVerify"), True, text))
     return errors
 
 
-def _row(obj: Object, now: float) -> list[Any]:
+def _build_api_service_row(obj: Object, now: float) -> list[Any]:
     service = (obj.get("spec") or {}).get("service")
     text = f"{service.get('namespace')}/{service.get('name')}" if service else "Local"
-    return [name_of(obj), text, _available(obj), age_of(obj, now)]
+    return [name_of(obj), text, _format_availability(obj), format_object_age(obj, now)]
 
 
-def _available(obj: Object) -> str:
+def _format_availability(obj: Object) -> str:
     for condition in (obj.get("status") or {}).get("conditions") or ():
         if condition.get("type") == "Available":
             status = condition.get("status")
@@ -171,11 +175,11 @@ RULES = (
         namespaced=False,
         name_rule=lambda _name: [],
         has_status=True,
-        initial_status=_initial_status,
+        initial_status=_build_initial_status,
         unconditional_update=False,
-        default=_default,
-        check=_check,
-        columns=columns("Name", "Service", "Available", "Age"),
-        row=_row,
+        default=_set_api_service_defaults,
+        check=_validate_api_service,
+        columns=parse_columns("Name", "Service", "Available", "Age"),
+        row=_build_api_service_row,
     ),
 )

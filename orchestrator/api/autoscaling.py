@@ -5,22 +5,22 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from orchestrator.api.cells import NONE, UNSET, age_of, columns, name_of
+from orchestrator.api.cells import NONE, UNSET, format_object_age, name_of, parse_columns
 from orchestrator.api.counts import NEGATIVE
 from orchestrator.api.strategy import setdefault, spec_changed
 from orchestrator.api.workload_rules import WorkloadRules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required
-from orchestrator.apimachinery.names import path_segment
-from orchestrator.apimachinery.quantity import compare
+from orchestrator.apimachinery.names import check_path_segment
+from orchestrator.apimachinery.quantity import compare_quantities
 
 _SPEC = Path("spec")
 DEFAULT_UTILIZATION = 80
 METRICS = "autoscaling.alpha.kubernetes.io/metrics"
 """The annotation in which ``autoscaling/v1`` has all metrics but the CPU utilization."""
-_SHOWN_METRICS = 2
+_MAX_LISTED_METRICS = 2
 _UNKNOWN = "<unknown>"
-_UP: Object = {
+_SCALE_UP_DEFAULTS: Object = {
     "stabilizationWindowSeconds": 0,
     "selectPolicy": "Max",
     "policies": [
@@ -28,7 +28,10 @@ _UP: Object = {
         {"type": "Percent", "value": 100, "periodSeconds": 15},
     ],
 }
-_DOWN: Object = {"selectPolicy": "Max", "policies": [{"type": "Percent", "value": 100, "periodSeconds": 15}]}
+_SCALE_DOWN_DEFAULTS: Object = {
+    "selectPolicy": "Max",
+    "policies": [{"type": "Percent", "value": 100, "periodSeconds": 15}],
+}
 _SOURCES = {
     "ContainerResource": "containerResource",
     "External": "external",
@@ -38,7 +41,7 @@ _SOURCES = {
 }
 
 
-def default_autoscaler(obj: Object) -> None:
+def set_autoscaler_defaults(obj: Object) -> None:
     spec = obj.setdefault("spec", {})
     setdefault(spec, "minReplicas", 1)
     if obj.get("apiVersion") == "autoscaling/v1":
@@ -49,15 +52,16 @@ def default_autoscaler(obj: Object) -> None:
         target = {"type": "Utilization", "averageUtilization": DEFAULT_UTILIZATION}
         spec["metrics"] = [{"type": "Resource", "resource": {"name": "cpu", "target": target}}]
     for metric in spec["metrics"]:
-        _fill_selectors(metric)
+        _fill_metric_selectors(metric)
     behavior = spec.get("behavior")
     if behavior is not None:
-        behavior["scaleUp"] = _with_defaults(behavior.get("scaleUp"), _UP)
-        behavior["scaleDown"] = _with_defaults(behavior.get("scaleDown"), _DOWN)
+        behavior["scaleUp"] = _merge_scaling_defaults(behavior.get("scaleUp"), _SCALE_UP_DEFAULTS)
+        behavior["scaleDown"] = _merge_scaling_defaults(behavior.get("scaleDown"), _SCALE_DOWN_DEFAULTS)
 
 
-def _fill_selectors(metric: Object) -> None:
-    """Go writes the key and operator of a requirement even if they are empty. No validation refuses these."""
+def _fill_metric_selectors(metric: Object) -> None:
+    """Add an empty key and operator to selector requirements that lack them, as Go writes them. No validation refuses
+    these."""
     for source in ("external", "object", "pods"):
         selector = ((metric.get(source) or {}).get("metric") or {}).get("selector") or {}
         for requirement in selector.get("matchExpressions") or ():
@@ -65,62 +69,62 @@ def _fill_selectors(metric: Object) -> None:
             requirement.setdefault("operator", "")
 
 
-def _with_defaults(rules: Object | None, defaults: Object) -> Object:
-    given = {key: value for key, value in (rules or {}).items() if value is not None}
-    whole = {**defaults, **given}
-    whole["policies"] = [dict(policy) for policy in whole["policies"]]
-    return whole
+def _merge_scaling_defaults(rules: Object | None, defaults: Object) -> Object:
+    explicit = {key: value for key, value in (rules or {}).items() if value is not None}
+    merged = {**defaults, **explicit}
+    merged["policies"] = [dict(policy) for policy in merged["policies"]]
+    return merged
 
 
-def check_autoscaler(obj: Object) -> list[FieldError]:
+def validate_autoscaler(obj: Object) -> list[FieldError]:
     spec = obj.get("spec") or {}
-    low, high = spec.get("minReplicas"), spec.get("maxReplicas") or 0
+    minimum, maximum = spec.get("minReplicas"), spec.get("maxReplicas") or 0
     errors: list[FieldError] = []
-    if low is not None and low < 0:
-        errors.append(invalid(_SPEC.child("minReplicas"), low, "must be greater than or equal to 0"))
-    if high < 0:
-        errors.append(invalid(_SPEC.child("maxReplicas"), high, "must be greater than or equal to 1"))
-    if low is not None and high < low:
-        errors.append(invalid(_SPEC.child("maxReplicas"), high, "must be greater than or equal to `minReplicas`"))
-    errors.extend(_check_target(spec.get("scaleTargetRef") or {}, _SPEC.child("scaleTargetRef")))
-    if not high:
+    if minimum is not None and minimum < 0:
+        errors.append(invalid(_SPEC.child("minReplicas"), minimum, "must be greater than or equal to 0"))
+    if maximum < 0:
+        errors.append(invalid(_SPEC.child("maxReplicas"), maximum, "must be greater than or equal to 1"))
+    if minimum is not None and maximum < minimum:
+        errors.append(invalid(_SPEC.child("maxReplicas"), maximum, "must be greater than or equal to `minReplicas`"))
+    errors.extend(_validate_scale_target_ref(spec.get("scaleTargetRef") or {}, _SPEC.child("scaleTargetRef")))
+    if not maximum:
         errors.append(required(_SPEC.child("maxReplicas")))
     for position, metric in enumerate(spec.get("metrics") or ()):
-        _check_metric(metric, _SPEC.child("metrics").index(position), errors)
-    if low == 0 and not any(metric.get("type") in ("Object", "External") for metric in spec.get("metrics") or ()):
+        _validate_metric_spec(metric, _SPEC.child("metrics").index(position), errors)
+    if minimum == 0 and not any(metric.get("type") in ("Object", "External") for metric in spec.get("metrics") or ()):
         text = "must specify at least one Object or External metric to support scaling to zero replicas"
         errors.append(forbidden(_SPEC.child("metrics"), text))
     behavior = spec.get("behavior") or {}
     for key in ("scaleUp", "scaleDown"):
         if behavior.get(key):
-            _check_scaling(behavior[key], _SPEC.child("behavior", key), errors)
+            _validate_scaling_rules(behavior[key], _SPEC.child("behavior", key), errors)
     return errors
 
 
-def _check_target(reference: Object, path: Path) -> list[FieldError]:
+def _validate_scale_target_ref(reference: Object, path: Path) -> list[FieldError]:
     errors: list[FieldError] = []
     version = reference.get("apiVersion") or ""
     if not version.rpartition("/")[0] and reference.get("kind") != "ReplicationController":
         errors.append(invalid(path.child("apiVersion"), version, "apiVersion must specify API group"))
-    return errors + _check_names(reference, path)
+    return errors + _validate_kind_and_name(reference, path)
 
 
-def _check_names(reference: Object, path: Path) -> list[FieldError]:
+def _validate_kind_and_name(reference: Object, path: Path) -> list[FieldError]:
     errors: list[FieldError] = []
     for key in ("kind", "name"):
         value = reference.get(key)
         if not value:
             errors.append(required(path.child(key)))
         else:
-            errors.extend(invalid(path.child(key), value, text) for text in path_segment(value))
+            errors.extend(invalid(path.child(key), value, text) for text in check_path_segment(value))
     return errors
 
 
 _TARGETS = ("Utilization", "Value", "AverageValue")
 
 
-def _check_metric(metric: Object, path: Path, errors: list[FieldError]) -> None:
-    """Of several sources, only the first is validated, whichever the type names."""
+def _validate_metric_spec(metric: Object, path: Path, errors: list[FieldError]) -> None:
+    """Validate one metric. Of several sources, only the first is validated, whichever the type names."""
     kind = metric.get("type")
     present = [key for key in _SOURCE_CHECKS if metric.get(key) is not None]
     if not kind:
@@ -131,23 +135,23 @@ def _check_metric(metric: Object, path: Path, errors: list[FieldError]) -> None:
         text = "must populate information for the given metric source"
         errors.append(required(path.child(_SOURCES[kind]), text))
     if present:
-        source, place = metric[present[0]], path.child(present[0])
-        errors.extend(_SOURCE_CHECKS[present[0]](source, place))
-        _check_goal(source.get("target") or {}, place.child("target"), errors)
+        source, source_path = metric[present[0]], path.child(present[0])
+        errors.extend(_SOURCE_CHECKS[present[0]](source, source_path))
+        _validate_metric_target(source.get("target") or {}, source_path.child("target"), errors)
     if len(present) > 1:
         others = [key for key in present if key != _SOURCES.get(kind or "")]
         errors.extend(forbidden(path.child(key), "must populate the given metric source only") for key in others)
 
 
-def _amounts(source: Object, *keys: str) -> int:
+def _count_target_fields(source: Object, *keys: str) -> int:
     """How many of these fields the target of a source sets."""
     return sum((source.get("target") or {}).get(key) is not None for key in keys)
 
 
-def _check_resource(source: Object, path: Path) -> Iterator[FieldError]:
+def _validate_resource_source(source: Object, path: Path) -> Iterator[FieldError]:
     if not source.get("name"):
         yield required(path.child("name"), "must specify a resource name")
-    amounts = _amounts(source, "averageUtilization", "averageValue")
+    amounts = _count_target_fields(source, "averageUtilization", "averageValue")
     if not amounts:
         text = "must set either a target raw value or a target utilization"
         yield required(path.child("target", "averageUtilization"), text)
@@ -156,47 +160,47 @@ def _check_resource(source: Object, path: Path) -> Iterator[FieldError]:
         yield forbidden(path.child("target", "averageValue"), text)
 
 
-def _check_metric_name(source: Object, path: Path) -> Iterator[FieldError]:
+def _validate_metric_name(source: Object, path: Path) -> Iterator[FieldError]:
     if not (source.get("metric") or {}).get("name"):
         yield required(path.child("metric", "name"), "must specify a metric name")
 
 
-def _check_object(source: Object, path: Path) -> Iterator[FieldError]:
-    yield from _check_names(source.get("describedObject") or {}, path.child("describedObject"))
-    yield from _check_metric_name(source, path)
+def _validate_object_source(source: Object, path: Path) -> Iterator[FieldError]:
+    yield from _validate_kind_and_name(source.get("describedObject") or {}, path.child("describedObject"))
+    yield from _validate_metric_name(source, path)
 
 
-def _check_external(source: Object, path: Path) -> Iterator[FieldError]:
-    yield from _check_metric_name(source, path)
-    if _amounts(source, "value", "averageValue") > 1:
+def _validate_external_source(source: Object, path: Path) -> Iterator[FieldError]:
+    yield from _validate_metric_name(source, path)
+    if _count_target_fields(source, "value", "averageValue") > 1:
         yield forbidden(
             path.child("target", "value"), "may not set both a target value for metric and a per-pod target"
         )
 
 
 _SOURCE_CHECKS = {
-    "object": _check_object,
-    "external": _check_external,
-    "pods": _check_metric_name,
-    "resource": _check_resource,
-    "containerResource": _check_resource,
+    "object": _validate_object_source,
+    "external": _validate_external_source,
+    "pods": _validate_metric_name,
+    "resource": _validate_resource_source,
+    "containerResource": _validate_resource_source,
 }
 
 
-def _check_goal(target: Object, path: Path, errors: list[FieldError]) -> None:
-    kind, share = target.get("type") or "", target.get("averageUtilization")
+def _validate_metric_target(target: Object, path: Path, errors: list[FieldError]) -> None:
+    kind, utilization = target.get("type") or "", target.get("averageUtilization")
     if not kind:
         errors.append(required(path.child("type"), "must specify a metric target type"))
     if kind not in _TARGETS:
         errors.append(invalid(path.child("type"), kind, "must be either Utilization, Value, or AverageValue"))
     for key in ("value", "averageValue"):
-        if target.get(key) is not None and compare(target[key], "0") <= 0:
+        if target.get(key) is not None and compare_quantities(target[key], "0") <= 0:
             errors.append(invalid(path.child(key), str(target[key]), "must be positive"))
-    if share is not None and share < 1:
-        errors.append(invalid(path.child("averageUtilization"), share, "must be greater than 0"))
+    if utilization is not None and utilization < 1:
+        errors.append(invalid(path.child("averageUtilization"), utilization, "must be greater than 0"))
 
 
-def _check_scaling(rules: Object, path: Path, errors: list[FieldError]) -> None:
+def _validate_scaling_rules(rules: Object, path: Path, errors: list[FieldError]) -> None:
     window = rules.get("stabilizationWindowSeconds")
     if window is not None and window < 0:
         errors.append(invalid(path.child("stabilizationWindowSeconds"), window, NEGATIVE))
@@ -209,66 +213,69 @@ def _check_scaling(rules: Object, path: Path, errors: list[FieldError]) -> None:
     if not policies:
         errors.append(required(path.child("policies"), "must specify at least one Policy"))
     for position, policy in enumerate(policies):
-        place = path.child("policies").index(position)
+        policy_path = path.child("policies").index(position)
         if policy.get("type") not in ("Percent", "Pods"):
-            errors.append(not_supported(place.child("type"), policy.get("type") or "", ("Percent", "Pods")))
+            errors.append(not_supported(policy_path.child("type"), policy.get("type") or "", ("Percent", "Pods")))
         for key in ("value", "periodSeconds"):
             if (policy.get(key) or 0) <= 0:
-                errors.append(invalid(place.child(key), policy.get(key) or 0, "must be greater than zero"))
+                errors.append(invalid(policy_path.child(key), policy.get(key) or 0, "must be greater than zero"))
 
 
-def _metrics_text(obj: Object) -> str:
+def _format_metrics(obj: Object) -> str:
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     specs, current = spec.get("metrics") or [], status.get("currentMetrics") or []
     if obj.get("apiVersion") == "autoscaling/v1":
-        specs, current = _of_v1(spec, status)
+        specs, current = _convert_v1_metrics(spec, status)
     if not specs:
         return NONE
-    words = [_metric_text(each, current[i] if i < len(current) else {}) for i, each in enumerate(specs)]
-    text = ", ".join(words[:_SHOWN_METRICS])
-    return f"{text} + {len(words) - _SHOWN_METRICS} more..." if len(words) > _SHOWN_METRICS else text
+    formatted = [_format_metric(metric, current[i] if i < len(current) else {}) for i, metric in enumerate(specs)]
+    text = ", ".join(formatted[:_MAX_LISTED_METRICS])
+    return f"{text} + {len(formatted) - _MAX_LISTED_METRICS} more..." if len(formatted) > _MAX_LISTED_METRICS else text
 
 
-def _of_v1(spec: Object, status: Object) -> tuple[list[Object], list[Object]]:
-    wanted = spec.get("targetCPUUtilizationPercentage", DEFAULT_UTILIZATION)
-    have = status.get("currentCPUUtilizationPercentage")
-    target = {"type": "Resource", "resource": {"name": "cpu", "target": {"averageUtilization": wanted}}}
-    current = {} if have is None else {"averageUtilization": have}
+def _convert_v1_metrics(spec: Object, status: Object) -> tuple[list[Object], list[Object]]:
+    target_utilization = spec.get("targetCPUUtilizationPercentage", DEFAULT_UTILIZATION)
+    current_utilization = status.get("currentCPUUtilizationPercentage")
+    target = {"type": "Resource", "resource": {"name": "cpu", "target": {"averageUtilization": target_utilization}}}
+    current = {} if current_utilization is None else {"averageUtilization": current_utilization}
     return [target], [{"resource": {"current": current}}]
 
 
-def _metric_text(metric: Object, current: Object) -> str:
+def _format_metric(metric: Object, current: Object) -> str:
     key = _SOURCES.get(metric.get("type", ""))
     if key is None:
         return "<unknown type>"
     source = metric.get(key) or {}
-    target, have = source.get("target") or {}, (current.get(key) or {}).get("current") or {}
+    target, observed = source.get("target") or {}, (current.get(key) or {}).get("current") or {}
     if key in ("resource", "containerResource"):
         if target.get("averageValue") is not None:
-            return f"{source.get('name')}: {have.get('averageValue', _UNKNOWN)}/{target['averageValue']}"
-        share = have.get("averageUtilization")
-        wanted = target.get("averageUtilization")
-        now, goal = _UNKNOWN if share is None else f"{share}%", "<auto>" if wanted is None else f"{wanted}%"
-        return f"{source.get('name')}: {now}/{goal}"
+            return f"{source.get('name')}: {observed.get('averageValue', _UNKNOWN)}/{target['averageValue']}"
+        utilization = observed.get("averageUtilization")
+        target_utilization = target.get("averageUtilization")
+        current_text, target_text = (
+            _UNKNOWN if utilization is None else f"{utilization}%",
+            "<auto>" if target_utilization is None else f"{target_utilization}%",
+        )
+        return f"{source.get('name')}: {current_text}/{target_text}"
     if key == "pods":
-        return f"{have.get('averageValue', _UNKNOWN)}/{target.get('averageValue', '0')}"
+        return f"{observed.get('averageValue', _UNKNOWN)}/{target.get('averageValue', '0')}"
     if target.get("averageValue") is not None:
-        return f"{have.get('averageValue', _UNKNOWN)}/{target['averageValue']} (avg)"
-    return f"{have.get('value', _UNKNOWN)}/{target.get('value', '0')}"
+        return f"{observed.get('averageValue', _UNKNOWN)}/{target['averageValue']} (avg)"
+    return f"{observed.get('value', _UNKNOWN)}/{target.get('value', '0')}"
 
 
-def _row(obj: Object, now: float) -> list[Any]:
+def _build_autoscaler_row(obj: Object, now: float) -> list[Any]:
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     target = spec.get("scaleTargetRef") or {}
-    low = spec.get("minReplicas")
+    minimum = spec.get("minReplicas")
     return [
         name_of(obj),
         f"{target.get('kind', '')}/{target.get('name', '')}",
-        _metrics_text(obj),
-        UNSET if low is None else str(low),
+        _format_metrics(obj),
+        UNSET if minimum is None else str(minimum),
         spec.get("maxReplicas") or 0,
         status.get("currentReplicas") or 0,
-        age_of(obj, now),
+        format_object_age(obj, now),
     ]
 
 
@@ -277,10 +284,10 @@ RULES = (
         group="autoscaling",
         kind="HorizontalPodAutoscaler",
         has_status=True,
-        counts=spec_changed,
-        default=default_autoscaler,
-        check=check_autoscaler,
-        columns=columns("Name", "Reference", "Targets", "MinPods", "MaxPods", "Replicas", "Age"),
-        row=_row,
+        bumps_generation=spec_changed,
+        default=set_autoscaler_defaults,
+        check=validate_autoscaler,
+        columns=parse_columns("Name", "Reference", "Targets", "MinPods", "MaxPods", "Replicas", "Age"),
+        row=_build_autoscaler_row,
     ),
 )

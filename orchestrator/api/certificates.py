@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.api.cells import NONE, age_of, columns, name_of
+from orchestrator.api.cells import NONE, format_object_age, name_of, parse_columns
 from orchestrator.api.strategy import Rules, setdefault
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
@@ -12,13 +12,13 @@ from orchestrator.apimachinery.field import (
     Path,
     duplicate,
     forbidden,
-    immutable,
     invalid,
     not_supported,
     required,
     too_long,
+    validate_immutable,
 )
-from orchestrator.apimachinery.names import NameRule, dns_label, dns_subdomain, path_segment
+from orchestrator.apimachinery.names import NameRule, check_dns_label, check_dns_subdomain, check_path_segment
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.timestamps import short_duration
 
@@ -61,8 +61,8 @@ _SPEC = Path("spec")
 _SIGNER = _SPEC.child("signerName")
 
 
-def check_signer(name: str, path: Path = _SIGNER) -> list[FieldError]:
-    """A signer is named by a domain and a path, such as ``example.com/signer-name``."""
+def validate_signer_name(name: str, path: Path = _SIGNER) -> list[FieldError]:
+    """Validate a signer name: a domain and a path, such as ``example.com/signer-name``."""
     if not name:
         return [required(path)]
     domain, slash, rest = name.partition("/")
@@ -70,24 +70,24 @@ def check_signer(name: str, path: Path = _SIGNER) -> list[FieldError]:
         text = "must be a fully qualified domain and path of the form 'example.com/signer-name'"
         return [invalid(path, name, text)]
     errors = [too_long(path, MAX_DOMAIN)] if len(domain) > MAX_DOMAIN else []
-    errors += _check_labels(path, domain, dns_label)
+    errors += _validate_dns_labels(path, domain, check_dns_label)
     if "." not in domain:
         errors.append(invalid(path, domain, "should be a domain with at least two segments separated by dots"))
-    errors += _check_labels(path, rest, dns_subdomain)
+    errors += _validate_dns_labels(path, rest, check_dns_subdomain)
     if len(name) > MAX_SIGNER:
         errors.append(too_long(path, MAX_SIGNER))
     return errors
 
 
-def _check_labels(path: Path, text: str, rule: NameRule) -> list[FieldError]:
+def _validate_dns_labels(path: Path, text: str, rule: NameRule) -> list[FieldError]:
     """The errors in the first invalid label of ``text``."""
     for label in text.split("."):
-        if faults := rule(label):
-            return [invalid(path, text, f"validating label {quote(label)}: {fault}") for fault in faults]
+        if messages := rule(label):
+            return [invalid(path, text, f"validating label {quote(label)}: {message}") for message in messages]
     return []
 
 
-def _check_request(obj: Object) -> list[FieldError]:
+def _validate_csr(obj: Object) -> list[FieldError]:
     spec = obj.get("spec") or {}
     errors: list[FieldError] = []
     if not spec.get("request"):
@@ -102,7 +102,7 @@ def _check_request(obj: Object) -> list[FieldError]:
             errors.append(not_supported(path.index(position), usage, USAGES))
         if usage in usages[:position]:
             errors.append(duplicate(path.index(position), usage))
-    errors.extend(check_signer(spec.get("signerName") or ""))
+    errors.extend(validate_signer_name(spec.get("signerName") or ""))
     seconds = spec.get("expirationSeconds")
     if seconds is not None and seconds < MIN_SECONDS:
         text = "may not specify a duration less than 600 seconds (10 minutes)"
@@ -110,11 +110,11 @@ def _check_request(obj: Object) -> list[FieldError]:
     return errors
 
 
-def _check_decision(new: Object, old: Object) -> list[FieldError]:
+def _validate_csr_conditions(new: Object, old: Object) -> list[FieldError]:
     """Validates that an Approved, Denied or Failed condition stays, and that Approved and Denied are not both set."""
     path = Path("status", "conditions")
     kinds, before = (
-        [one.get("type") for one in (each.get("status") or {}).get("conditions") or ()] for each in (new, old)
+        [condition.get("type") for condition in (csr.get("status") or {}).get("conditions") or ()] for csr in (new, old)
     )
     errors = [
         forbidden(path, f'updates may not remove a condition of type "{kind}"')
@@ -126,21 +126,21 @@ def _check_decision(new: Object, old: Object) -> list[FieldError]:
     return errors
 
 
-def _check_bundle(obj: Object) -> list[FieldError]:
+def _validate_trust_bundle(obj: Object) -> list[FieldError]:
     spec = obj.get("spec") or {}
-    errors = check_signer(spec["signerName"]) if spec.get("signerName") else []
+    errors = validate_signer_name(spec["signerName"]) if spec.get("signerName") else []
     if "-----BEGIN CERTIFICATE-----" not in (spec.get("trustBundle") or ""):
         text = "at least one trust anchor must be provided"
         errors.append(invalid(_SPEC.child("trustBundle"), "<value omitted>", text))
     return errors
 
 
-def _check_bundle_update(new: Object, old: Object) -> list[FieldError]:
-    after, before = ((each.get("spec") or {}).get("signerName") or "" for each in (new, old))
-    return immutable(_SPEC.child("signerName"), after, before)
+def _validate_trust_bundle_update(new: Object, old: Object) -> list[FieldError]:
+    after, before = ((bundle.get("spec") or {}).get("signerName") or "" for bundle in (new, old))
+    return validate_immutable(_SPEC.child("signerName"), after, before)
 
 
-def _bundle_name(obj: Object) -> NameRule:
+def _make_bundle_name_rule(obj: Object) -> NameRule:
     """The name rule of a ClusterTrustBundle.
 
     A signer ``example.com/name`` requires the prefix ``example.com:name:``.
@@ -148,23 +148,23 @@ def _bundle_name(obj: Object) -> NameRule:
     signer = (obj.get("spec") or {}).get("signerName") or ""
     prefix = signer.replace("/", ":") + ":"
 
-    def rule(name: str) -> list[str]:
+    def validate_name(name: str) -> list[str]:
         if not signer:
-            alone = 'ClusterTrustBundle without signer name must not have ":" in its name'
-            return [alone] if ":" in name else dns_subdomain(name)
+            message = 'ClusterTrustBundle without signer name must not have ":" in its name'
+            return [message] if ":" in name else check_dns_subdomain(name)
         if not name.startswith(prefix):
             return [f"ClusterTrustBundle for signerName {signer} must be named with prefix {prefix}"]
-        return dns_subdomain(name.removeprefix(prefix))
+        return check_dns_subdomain(name.removeprefix(prefix))
 
-    return rule
+    return validate_name
 
 
-def _check_pod_request(obj: Object) -> list[FieldError]:
+def _validate_pod_certificate_request(obj: Object) -> list[FieldError]:
     spec = obj.get("spec") or {}
-    errors = check_signer(spec.get("signerName") or "")
+    errors = validate_signer_name(spec.get("signerName") or "")
     for owner in ("pod", "serviceAccount", "node"):
         name, uid = spec.get(f"{owner}Name") or "", spec.get(f"{owner}UID") or ""
-        errors += [invalid(_SPEC.child(f"{owner}Name"), name, text) for text in dns_subdomain(name)]
+        errors += [invalid(_SPEC.child(f"{owner}Name"), name, text) for text in check_dns_subdomain(name)]
         if not uid:
             errors.append(invalid(_SPEC.child(f"{owner}UID"), uid, "must not be empty"))
         elif len(uid) > MAX_UID:
@@ -178,35 +178,35 @@ def _check_pod_request(obj: Object) -> list[FieldError]:
     return errors
 
 
-def _pod_request_fields(obj: Object) -> dict[str, str]:
+def _get_pod_request_selectable_fields(obj: Object) -> dict[str, str]:
     spec = obj.get("spec") or {}
     return {f"spec.{key}": spec.get(key) or "" for key in ("signerName", "podName", "nodeName")}
 
 
-def _default_pod_request(obj: Object) -> None:
+def _set_pod_request_defaults(obj: Object) -> None:
     setdefault(obj.setdefault("spec", {}), "maxExpirationSeconds", MAX_KUBERNETES_SECONDS)
 
 
-def _state(obj: Object) -> str:
+def _format_csr_condition(obj: Object) -> str:
     status = obj.get("status") or {}
-    kinds = {each.get("type") for each in status.get("conditions") or ()}
+    kinds = {condition.get("type") for condition in status.get("conditions") or ()}
     text = "Denied" if "Denied" in kinds else "Approved" if "Approved" in kinds else "Pending"
     if "Failed" in kinds:
         text += ",Failed"
     return f"{text},Issued" if status.get("certificate") else text
 
 
-def _request_row(obj: Object, now: float) -> list[Any]:
+def _build_csr_row(obj: Object, now: float) -> list[Any]:
     spec = obj.get("spec") or {}
     seconds = spec.get("expirationSeconds")
     duration = NONE if seconds is None else short_duration(seconds)
     return [
         name_of(obj),
-        age_of(obj, now),
+        format_object_age(obj, now),
         spec.get("signerName") or NONE,
         spec.get("username") or "",
         duration,
-        _state(obj),
+        _format_csr_condition(obj),
     ]
 
 
@@ -215,25 +215,25 @@ RULES = (
         group=GROUP,
         kind="CertificateSigningRequest",
         namespaced=False,
-        name_rule=path_segment,
+        name_rule=check_path_segment,
         has_status=True,
-        check=_check_request,
-        check_update=lambda new, old: immutable(_SPEC, new.get("spec"), old.get("spec")),
-        check_status=_check_decision,
+        check=_validate_csr,
+        check_update=lambda new, old: validate_immutable(_SPEC, new.get("spec"), old.get("spec")),
+        check_status=_validate_csr_conditions,
         own_fields=lambda obj: {"spec.signerName": (obj.get("spec") or {}).get("signerName") or ""},
-        columns=columns("Name", "Age", "SignerName", "Requestor", "RequestedDuration", "Condition"),
-        row=_request_row,
+        columns=parse_columns("Name", "Age", "SignerName", "Requestor", "RequestedDuration", "Condition"),
+        row=_build_csr_row,
     ),
     Rules(
         group=GROUP,
         kind="ClusterTrustBundle",
         namespaced=False,
-        name_rule_of=_bundle_name,
+        name_rule_of=_make_bundle_name_rule,
         unconditional_update=False,
-        check=_check_bundle,
-        check_update=_check_bundle_update,
+        check=_validate_trust_bundle,
+        check_update=_validate_trust_bundle_update,
         own_fields=lambda obj: {"spec.signerName": (obj.get("spec") or {}).get("signerName") or ""},
-        columns=columns("Name", "SignerName"),
+        columns=parse_columns("Name", "SignerName"),
         row=lambda obj, _now: [name_of(obj), (obj.get("spec") or {}).get("signerName") or ""],
     ),
     Rules(
@@ -241,9 +241,9 @@ RULES = (
         kind="PodCertificateRequest",
         has_status=True,
         unconditional_update=False,
-        default=_default_pod_request,
-        check=_check_pod_request,
-        own_fields=_pod_request_fields,
-        check_update=lambda new, old: immutable(_SPEC, new.get("spec"), old.get("spec")),
+        default=_set_pod_request_defaults,
+        check=_validate_pod_certificate_request,
+        own_fields=_get_pod_request_selectable_fields,
+        check_update=lambda new, old: validate_immutable(_SPEC, new.get("spec"), old.get("spec")),
     ),
 )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.api.cells import age_of, columns, name_of
+from orchestrator.api.cells import format_object_age, name_of, parse_columns
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid
@@ -13,14 +13,14 @@ _SPEC = Path("spec")
 GROUP = "coordination.k8s.io"
 
 
-def _drop_disabled(obj: Object) -> None:
-    """Fields of coordinated leader election, which is behind a feature gate."""
+def _drop_disabled_fields(obj: Object) -> None:
+    """Drop the fields of coordinated leader election, which is behind a feature gate."""
     spec = obj.setdefault("spec", {})
     for key in ("strategy", "preferredHolder"):
         spec.pop(key, None)
 
 
-def _check(obj: Object) -> list[FieldError]:
+def _validate_lease(obj: Object) -> list[FieldError]:
     spec = obj.get("spec") or {}
     errors: list[FieldError] = []
     seconds, transitions = spec.get("leaseDurationSeconds"), spec.get("leaseTransitions")
@@ -32,14 +32,14 @@ def _check(obj: Object) -> list[FieldError]:
     return errors
 
 
-def _lease_row(obj: Object, now: float) -> list[Any]:
-    return [name_of(obj), (obj.get("spec") or {}).get("holderIdentity") or "", age_of(obj, now)]
+def _build_lease_row(obj: Object, now: float) -> list[Any]:
+    return [name_of(obj), (obj.get("spec") or {}).get("holderIdentity") or "", format_object_age(obj, now)]
 
 
-def _candidate_row(obj: Object, now: float) -> list[Any]:
+def _build_candidate_row(obj: Object, now: float) -> list[Any]:
     spec = obj.get("spec") or {}
-    words = (spec.get(key) or "" for key in ("leaseName", "binaryVersion", "emulationVersion"))
-    return [name_of(obj), *words, age_of(obj, now)]
+    cells = (spec.get(key) or "" for key in ("leaseName", "binaryVersion", "emulationVersion"))
+    return [name_of(obj), *cells, format_object_age(obj, now)]
 
 
 RULES = (
@@ -48,18 +48,18 @@ RULES = (
         kind="Lease",
         create_on_update=True,
         unconditional_update=False,
-        create=_drop_disabled,
-        update=lambda new, old: _drop_disabled(new),
-        check=_check,
-        columns=columns("Name", "Holder", "Age"),
-        row=_lease_row,
+        create=_drop_disabled_fields,
+        update=lambda new, old: _drop_disabled_fields(new),
+        check=_validate_lease,
+        columns=parse_columns("Name", "Holder", "Age"),
+        row=_build_lease_row,
     ),
     Rules(
         group=GROUP,
         kind="LeaseCandidate",
         create_on_update=True,
         unconditional_update=False,
-        columns=columns("Name", "LeaseName", "BinaryVersion", "EmulationVersion", "Age"),
-        row=_candidate_row,
+        columns=parse_columns("Name", "LeaseName", "BinaryVersion", "EmulationVersion", "Age"),
+        row=_build_candidate_row,
     ),
 )

@@ -6,21 +6,21 @@ from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, required
-from orchestrator.apimachinery.names import percent
+from orchestrator.apimachinery.names import check_percent
 from orchestrator.apimachinery.selectors import SelectorError, from_label_selector, validate_label_selector
 
 NEGATIVE = "must be greater than or equal to 0"
 
 
-def not_negative(holder: Object, path: Path, *keys: str) -> list[FieldError]:
+def validate_non_negative(holder: Object, path: Path, *keys: str) -> list[FieldError]:
     """Validates that none of these fields is negative."""
     return [invalid(path.child(key), holder[key], NEGATIVE) for key in keys if (holder.get(key) or 0) < 0]
 
 
-def number_or_percent(value: Any, path: Path) -> list[FieldError]:
+def validate_int_or_percent(value: Any, path: Path) -> list[FieldError]:
     """Validates a number, or a percentage such as ``25%``."""
     if isinstance(value, str):
-        return [invalid(path, value, text) for text in percent(value)]
+        return [invalid(path, value, text) for text in check_percent(value)]
     return [invalid(path, value, NEGATIVE)] if (value or 0) < 0 else []
 
 
@@ -29,13 +29,13 @@ def is_zero(value: Any) -> bool:
     return value in (0, None) or (isinstance(value, str) and value.rstrip("%").isdigit() and not int(value.rstrip("%")))
 
 
-def above_hundred(value: Any, path: Path) -> list[FieldError]:
+def validate_at_most_100_percent(value: Any, path: Path) -> list[FieldError]:
     if isinstance(value, str) and value.endswith("%") and value[:-1].isdigit() and int(value[:-1]) > 100:
         return [invalid(path, value, "must not be greater than 100%")]
     return []
 
 
-def is_unusable(selector: Object | None) -> bool:
+def is_invalid_selector(selector: Object | None) -> bool:
     """Whether the selector cannot be evaluated, so that upstream does not look at the pod template either."""
     try:
         from_label_selector(selector)
@@ -44,29 +44,35 @@ def is_unusable(selector: Object | None) -> bool:
     return False
 
 
-def selector_of_template(
-    spec: Object, kind: str, path: Path, *, demanded: bool = True, unusable: str = "invalid label selector"
+def validate_template_selector(
+    spec: Object,
+    kind: str,
+    path: Path,
+    *,
+    selector_required: bool = True,
+    invalid_message: str = "invalid label selector",
 ) -> list[FieldError]:
     """Validates that the selector exists, is not empty, and matches the labels of the pod template.
 
-    If ``demanded`` is false, a missing selector is reported only as not matching the template, as upstream does.
+    If ``selector_required`` is false, a missing selector is reported only as not matching the template, as upstream
+    does.
     """
     selector = spec.get("selector")
-    place = path.child("selector")
+    selector_path = path.child("selector")
     errors: list[FieldError] = []
     if selector is None:
-        if demanded:
-            errors.append(required(place))
+        if selector_required:
+            errors.append(required(selector_path))
     else:
-        errors.extend(validate_label_selector(selector, place))
+        errors.extend(validate_label_selector(selector, selector_path))
         if not selector.get("matchLabels") and not selector.get("matchExpressions"):
-            errors.append(invalid(place, selector, f"empty selector is invalid for {kind}"))
+            errors.append(invalid(selector_path, selector, f"empty selector is invalid for {kind}"))
             return errors
     labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels")
     try:
         matches = from_label_selector(selector).matches(labels)
     except SelectorError:
-        return [*errors, invalid(place, selector, unusable)] if demanded else errors
+        return [*errors, invalid(selector_path, selector, invalid_message)] if selector_required else errors
     if not matches:
         text = "`selector` does not match template `labels`"
         errors.append(invalid(path.child("template", "metadata", "labels"), labels, text))

@@ -13,11 +13,12 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 from orchestrator.api.schema import Field, Type
-from orchestrator.apimachinery.quantity import Quantity, QuantityError, canonical
+from orchestrator.apimachinery.quantity import Quantity, QuantityError, canonical_quantity
 from orchestrator.apimachinery.quoting import quote
 
 UNKNOWN_LIMIT: Final = 100
-"""The maximum number of strict decoding errors, as in Kubernetes, so that a hostile body cannot cause a huge answer."""
+"""The maximum number of strict decoding errors, as in Kubernetes, so that a hostile body cannot cause a huge
+response."""
 
 DEPTH_LIMIT: Final = 100
 """The maximum nesting depth of objects. Only schemas can nest without limit, and Python's stack cannot hold every
@@ -29,15 +30,15 @@ EMPTIES: Final = frozenset({"string", "boolean", "int32", "int64", "number", "by
 _LAYOUTS: Final = {"time": "2006-01-02T15:04:05Z07:00", "micro_time": "2006-01-02T15:04:05.000000Z07:00"}
 _POD_CONDITION: Final = "io.k8s.api.core.v1.PodCondition"
 _NULL_TIMES: Final = ("lastProbeTime", "lastTransitionTime")
-_any_time = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:[.,](\d+))?(Z|[+-]\d\d:\d\d)", re.ASCII).fullmatch
-_base64 = re.compile(r"[A-Za-z0-9+/]*").match
+_match_rfc3339 = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:[.,](\d+))?(Z|[+-]\d\d:\d\d)", re.ASCII).fullmatch
+_match_base64_prefix = re.compile(r"[A-Za-z0-9+/]*").match
 
 
-class _Gone:
+class _Omitted:
     """Marks a value that is left out of the result."""
 
 
-_GONE: Final = _Gone()
+_OMITTED: Final = _Omitted()
 
 
 def drops_empty(field: Field) -> bool:
@@ -50,7 +51,7 @@ def keeps_null(owner: Type, name: str) -> bool:
     return owner.name == _POD_CONDITION and name in _NULL_TIMES
 
 
-def scalar_fits(value: Any, kind: str) -> bool:
+def is_canonical_scalar(value: Any, kind: str) -> bool:
     """Whether Go accepts the value and writes it back unchanged."""
     cls = value.__class__
     match kind:
@@ -65,37 +66,37 @@ def scalar_fits(value: Any, kind: str) -> bool:
         case "number":
             return cls is int or cls is float
         case "int_or_string":
-            return cls is str or scalar_fits(value, "int32")
+            return cls is str or is_canonical_scalar(value, "int32")
         case "bytes":
             return cls is str and _is_base64(value)
         case "quantity":
-            return cls is str and _quantity_or_none(value) == value
+            return cls is str and _try_canonical_quantity(value) == value
         case "raw" | "fields":
             return value is not None
     return True
 
 
-def canonical_time(text: str, *, micro: bool) -> str | None:
+def canonicalize_time(text: str, *, micro: bool) -> str | None:
     """The time in Kubernetes' format: RFC 3339 in UTC with seconds or microseconds. None if the text is no time."""
-    match = _any_time(text)
+    match = _match_rfc3339(text)
     if match is None:
         return None
     digits = (match[2] or "")[:6].ljust(6, "0")
     zone = "+00:00" if match[3] == "Z" else match[3]
     try:
-        moment = datetime.fromisoformat(f"{match[1]}.{digits}{zone}").astimezone(UTC)
+        timestamp = datetime.fromisoformat(f"{match[1]}.{digits}{zone}").astimezone(UTC)
     except (ValueError, OverflowError):
         return None
-    return moment.replace(tzinfo=None).isoformat(timespec="microseconds" if micro else "seconds") + "Z"
+    return timestamp.replace(tzinfo=None).isoformat(timespec="microseconds" if micro else "seconds") + "Z"
 
 
-class Walk:
+class ObjectDecoder:
     """Decodes one object, and keeps track of the path for error messages."""
 
     def __init__(self) -> None:
         self.unknown: dict[str, None] = {}
         self.errors: list[str] = []
-        self.misfit = ""
+        self.conversion_error = ""
         """The first error as Kubernetes' converter words it, which a strategic merge patch goes through."""
         self._silent = False
         """Whether the current value has a custom decoder in Go, which drops unknown fields without an error."""
@@ -106,177 +107,186 @@ class Walk:
         """The path of fields only, for type errors: ``spec.containers.foo``."""
         self._struct = ""
 
-    def value(self, value: Any, type: Type) -> Any:
+    def decode(self, value: Any, type: Type) -> Any:
         """The decoded value. If that is impossible, an error is recorded and the value is empty or left out."""
-        left = self._value(value, type)
-        return _zero(type) if left is _GONE else left
+        decoded = self._decode_value(value, type)
+        return _build_zero_value(type) if decoded is _OMITTED else decoded
 
-    def _value(self, value: Any, type: Type) -> Any:
+    def _decode_value(self, value: Any, type: Type) -> Any:
         if type.structural and value.__class__ is not _CLASSES.get(type.kind):
             return value
         match type.kind:
             case "object":
-                return self._object(value, type)
+                return self._decode_object(value, type)
             case "list":
-                return self._list(value, type)
+                return self._decode_list(value, type)
             case "map":
-                return self._map(value, type)
-        return self._scalar(value, type)
+                return self._decode_map(value, type)
+        return self._decode_scalar(value, type)
 
-    def _object(self, value: Any, type: Type) -> Any:
+    def _decode_object(self, value: Any, type: Type) -> Any:
         if value.__class__ is not dict:
-            return self._mismatch(value, type)
+            return self._report_type_mismatch(value, type)
         if self._depth >= DEPTH_LIMIT:
             self.errors.append(f"exceeded max depth of {DEPTH_LIMIT} objects")
-            return _GONE
+            return _OMITTED
         path, struct = self._path, self._struct
         self._depth += 1
-        kept = {}
+        result = {}
         for key, item in value.items():
-            known = type.fields.get(key)
+            field = type.fields.get(key)
             self._path = f"{path}.{key}" if path else key
             self._struct = type.short_name
-            if known is not None:
-                if (left := self._field(item, known, type)) is not _GONE:
-                    kept[key] = left
+            if field is not None:
+                if (decoded := self._decode_field(item, field, type)) is not _OMITTED:
+                    result[key] = decoded
             elif type.preserve_unknown:
-                kept[key] = item
+                result[key] = item
             else:
-                self._note_unknown()
+                self._record_unknown_field()
         self._depth -= 1
         self._path, self._struct = path, struct
-        return kept
+        return result
 
-    def _field(self, item: Any, known: Field, owner: Type) -> Any:
-        if item is None and not known.type.structural:
-            return None if keeps_null(owner, known.name) else _GONE
-        above, embedded = self._fields, tuple(_embedding(owner, known.name)) if owner.inlined else ()
-        alone = owner.structural and not known.type.structural  # metadata is decoded on its own
-        self._fields = [] if alone else [*above, *embedded, known.name]
-        left = self._value(item, known.type)
-        self._fields = above
-        return left if left or not drops_empty(known) else _GONE
+    def _decode_field(self, item: Any, field: Field, owner: Type) -> Any:
+        if item is None and not field.type.structural:
+            return None if keeps_null(owner, field.name) else _OMITTED
+        parent_fields, embedded = (
+            self._fields,
+            tuple(_find_embedded_structs(owner, field.name)) if owner.inlined else (),
+        )
+        standalone = owner.structural and not field.type.structural  # metadata is decoded on its own
+        self._fields = [] if standalone else [*parent_fields, *embedded, field.name]
+        decoded = self._decode_value(item, field.type)
+        self._fields = parent_fields
+        return decoded if decoded or not drops_empty(field) else _OMITTED
 
-    def _list(self, value: Any, type: Type) -> Any:
+    def _decode_list(self, value: Any, type: Type) -> Any:
         assert type.items is not None
         if value.__class__ is not list:
-            return self._mismatch(value, type)
+            return self._report_type_mismatch(value, type)
         path = self._path
-        kept = []
+        result = []
         for index, item in enumerate(value):
             self._path = f"{path}[{index}]"
-            kept.append(self._element(item, type.items))
+            result.append(self._decode_element(item, type.items))
         self._path = path
-        return kept
+        return result
 
-    def _map(self, value: Any, type: Type) -> Any:
+    def _decode_map(self, value: Any, type: Type) -> Any:
         assert type.items is not None
         if value.__class__ is not dict:
-            return self._mismatch(value, type)
+            return self._report_type_mismatch(value, type)
         path = self._path
-        kept = {}
+        result = {}
         for key, item in value.items():
             self._path = f"{path}.{key}" if path else key
-            kept[key] = self._element(item, type.items)
+            result[key] = self._decode_element(item, type.items)
         self._path = path
-        return kept
+        return result
 
-    def _element(self, item: Any, type: Type) -> Any:
-        """Elements of lists and maps are never left out: null and invalid ones become zero values."""
+    def _decode_element(self, item: Any, type: Type) -> Any:
+        """Decode an element of a list or map. Elements are never left out: null and invalid ones become zero values."""
         if item is None and not type.structural:
-            return _zero(type)
-        return self.value(item, type)
+            return _build_zero_value(type)
+        return self.decode(item, type)
 
-    def _scalar(self, value: Any, type: Type) -> Any:
+    def _decode_scalar(self, value: Any, type: Type) -> Any:
         kind = type.kind
-        if type.structural or (scalar_fits(value, kind) and kind not in _SELF_DECODING):
+        if type.structural or (is_canonical_scalar(value, kind) and kind not in _SELF_DECODING):
             return value
         match kind:
             case "quantity":
-                return self._quantity(value)
+                return self._decode_quantity(value)
             case "time" | "micro_time":
-                return self._time(value, kind)
+                return self._decode_time(value, kind)
             case "schema_or_array" | "schema_or_bool" | "schema_or_strings":
-                return self._choice(value, type)
+                return self._decode_schema_union(value, type)
             case "bytes" if value.__class__ is str:
-                return self._bytes(value)
+                return self._decode_bytes(value)
             case "int_or_string":
-                return self._fail(f"json: cannot unmarshal {_describe(value, 'int32')} into Go value of type int32")
-        return self._mismatch(value, type)
+                return self._record_error(
+                    f"json: cannot unmarshal {_describe_json_value(value, 'int32')} into Go value of type int32"
+                )
+        return self._report_type_mismatch(value, type)
 
-    def _quantity(self, value: Any) -> Any:
+    def _decode_quantity(self, value: Any) -> Any:
         """Decodes a quantity. Its errors name no field, because Go's custom decoders do not know their field."""
         try:
             if value.__class__ in (int, float):
                 return str(Quantity.parse(value))
-            return canonical(value.strip() if value.__class__ is str else "?")
+            return canonical_quantity(value.strip() if value.__class__ is str else "?")
         except QuantityError as error:
-            return self._fail(str(error))
+            return self._record_error(str(error))
 
-    def _time(self, value: Any, kind: str) -> Any:
+    def _decode_time(self, value: Any, kind: str) -> Any:
         if value.__class__ is not str:
-            return self._fail(f"json: cannot unmarshal {_describe(value, 'string')} into Go value of type string")
-        text = canonical_time(value, micro=kind == "micro_time")
+            return self._record_error(
+                f"json: cannot unmarshal {_describe_json_value(value, 'string')} into Go value of type string"
+            )
+        text = canonicalize_time(value, micro=kind == "micro_time")
         if text is None:
-            found = quote(value)
-            return self._fail(f'parsing time {found} as "{_LAYOUTS[kind]}": cannot parse {found} as "2006"')
+            quoted = quote(value)
+            return self._record_error(f'parsing time {quoted} as "{_LAYOUTS[kind]}": cannot parse {quoted} as "2006"')
         return text
 
-    def _bytes(self, value: str) -> Any:
+    def _decode_bytes(self, value: str) -> Any:
         joined = value.replace("\n", "").replace("\r", "")
         if _is_base64(joined):
             return joined
-        good = _base64(joined)
-        end = good.end() if good else 0
-        return self._fail(f"illegal base64 data at input byte {end - end % 4 if end == len(joined) else end}")
+        valid_prefix = _match_base64_prefix(joined)
+        end = valid_prefix.end() if valid_prefix else 0
+        return self._record_error(f"illegal base64 data at input byte {end - end % 4 if end == len(joined) else end}")
 
-    def _choice(self, value: Any, type: Type) -> Any:
+    def _decode_schema_union(self, value: Any, type: Type) -> Any:
         """Decodes a JSON schema or one of its short forms: a boolean, a list of schemas or a list of strings."""
         if type.kind == "schema_or_bool":
             if value.__class__ is bool:
                 return value
             if value.__class__ is not dict:
-                return self._fail("boolean or JSON schema expected")
-        choices = {each.type.kind: each.type for each in type.fields.values()}
+                return self._record_error("boolean or JSON schema expected")
+        choices = {field.type.kind: field.type for field in type.fields.values()}
         choice = next((choices[kind] for kind in ("object", "list") if value.__class__ is _CLASSES[kind]), None)
         if choice is None:
-            return _GONE
+            return _OMITTED
         silent, self._silent = self._silent, True
-        left = self._value(value, choice)
+        decoded = self._decode_value(value, choice)
         self._silent = silent
-        return left
+        return decoded
 
-    def _mismatch(self, value: Any, type: Type) -> Any:
+    def _report_type_mismatch(self, value: Any, type: Type) -> Any:
         """Reports a value of the wrong type and leaves it out. Decoding continues."""
         if not self.errors:
-            self.misfit = _unconvertible(value, type)
-        where = f"Go struct field {self._struct}.{'.'.join(self._fields)}" if self._fields else "Go value"
-        return self._fail(f"json: cannot unmarshal {_describe(value, type.kind)} into {where} of type {type.go}")
+            self.conversion_error = _format_conversion_error(value, type)
+        target = f"Go struct field {self._struct}.{'.'.join(self._fields)}" if self._fields else "Go value"
+        return self._record_error(
+            f"json: cannot unmarshal {_describe_json_value(value, type.kind)} into {target} of type {type.go_name}"
+        )
 
-    def _fail(self, error: str) -> _Gone:
+    def _record_error(self, error: str) -> _Omitted:
         self.errors.append(error)
-        return _GONE
+        return _OMITTED
 
-    def _note_unknown(self) -> None:
+    def _record_unknown_field(self) -> None:
         if not self._silent and len(self.unknown) < UNKNOWN_LIMIT:
             self.unknown[f"unknown field {quote(self._path)}"] = None
 
 
-def _unconvertible(value: Any, type: Type) -> str:
-    found = _GO_KINDS.get(value.__class__, "map")
+def _format_conversion_error(value: Any, type: Type) -> str:
+    go_kind = _GO_KINDS.get(value.__class__, "map")
     if type.kind in _RESTORED:
-        return _RESTORED[type.kind] + found
-    if (found, type.kind) in _CONVERTIBLE:
-        return f"cannot convert {found} to {type.go}"
+        return _RESTORED[type.kind] + go_kind
+    if (go_kind, type.kind) in _CONVERTIBLE:
+        return f"cannot convert {go_kind} to {type.go_name}"
     return f"unrecognized type: {_GO_SCALARS.get(type.kind, type.kind)}"
 
 
-def _embedding(owner: Type, name: str) -> Iterator[str]:
+def _find_embedded_structs(owner: Type, name: str) -> Iterator[str]:
     """The embedded structs through which Go reaches a field, which are in the path of its errors."""
-    for each in owner.inlined:
-        if name in each.type.fields:
-            yield each.type.short_name
-            yield from _embedding(each.type, name)
+    for inlined in owner.inlined:
+        if name in inlined.type.fields:
+            yield inlined.type.short_name
+            yield from _find_embedded_structs(inlined.type, name)
             return
 
 
@@ -288,29 +298,29 @@ def _is_base64(text: str) -> bool:
     return True
 
 
-def _quantity_or_none(text: str) -> str | None:
+def _try_canonical_quantity(text: str) -> str | None:
     try:
-        return canonical(text)
+        return canonical_quantity(text)
     except QuantityError:
         return None
 
 
-def _describe(value: Any, kind: str) -> str:
+def _describe_json_value(value: Any, kind: str) -> str:
     """Go's word for the JSON value. For a number that does not fit an integer field it includes the number."""
     if value.__class__ is bool:
         return "bool"
     if value.__class__ in (int, float):
         return f"number {value}" if kind in ("int32", "int64") else "number"
-    return _WORDS.get(value.__class__, "null")
+    return _JSON_TYPE_NAMES.get(value.__class__, "null")
 
 
-def _zero(type: Type) -> Any:
+def _build_zero_value(type: Type) -> Any:
     return _ZEROS[type.kind]() if type.kind in _ZEROS else None
 
 
 _SELF_DECODING: Final = {"quantity", "time", "micro_time", "schema_or_array", "schema_or_bool", "schema_or_strings"}
 _CLASSES: Final[dict[str, type]] = {"object": dict, "map": dict, "list": list}
-_WORDS: Final[dict[type, str]] = {str: "string", list: "array", dict: "object"}
+_JSON_TYPE_NAMES: Final[dict[type, str]] = {str: "string", list: "array", dict: "object"}
 _GO_KINDS: Final = {str: "string", bool: "bool", int: "int64", float: "float64", list: "slice"}
 _GO_SCALARS: Final = {"boolean": "bool", "number": "float64"}
 _RESTORED: Final = {

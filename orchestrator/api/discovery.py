@@ -44,81 +44,85 @@ GROUP_ORDER: Final = (
 AGGREGATED_VERSION: Final = "apidiscovery.k8s.io/v2"
 
 _ANY_ADDRESS: Final = "0.0.0.0/0"
-_version = re.compile(r"v([1-9][0-9]*)(?:(alpha|beta)([1-9][0-9]*))?").fullmatch
+_match_version = re.compile(r"v([1-9][0-9]*)(?:(alpha|beta)([1-9][0-9]*))?").fullmatch
 
 
-def api_versions(address: str) -> Object:
+def build_api_versions(address: str) -> Object:
     """`/api`: the versions of the core group; ``address`` is the server's host and port."""
     served = [{"clientCIDR": _ANY_ADDRESS, "serverAddress": address}]
     return {"kind": "APIVersions", "versions": ["v1"], "serverAddressByClientCIDRs": served}
 
 
-def api_group_list(resources: Iterable[Resource]) -> Object:
+def build_api_group_list(resources: Iterable[Resource]) -> Object:
     """`/apis`: all groups except the core group, in the order of preference."""
-    groups = [_group(group, versions) for group, versions in _versions(resources).items() if group]
+    groups = [
+        _build_group_entry(group, versions) for group, versions in _collect_group_versions(resources).items() if group
+    ]
     return {"kind": "APIGroupList", "apiVersion": "v1", "groups": groups}
 
 
-def api_group(group: str, resources: Iterable[Resource]) -> Object | None:
+def build_api_group(group: str, resources: Iterable[Resource]) -> Object | None:
     """`/apis/<group>`; None if the group has no resources."""
-    versions = _versions(resources).get(group)
-    return None if versions is None else {"kind": "APIGroup", "apiVersion": "v1", **_group(group, versions)}
+    versions = _collect_group_versions(resources).get(group)
+    return None if versions is None else {"kind": "APIGroup", "apiVersion": "v1", **_build_group_entry(group, versions)}
 
 
-def api_resource_list(group: str, version: str, resources: Iterable[Resource]) -> Object | None:
+def build_api_resource_list(group: str, version: str, resources: Iterable[Resource]) -> Object | None:
     """`/api/v1` and `/apis/<group>/<version>`; None if there are no resources."""
-    found = sorted((each for each in resources if (each.group, each.version) == (group, version)), key=_plural)
-    if not found:
+    matching = sorted(
+        (resource for resource in resources if (resource.group, resource.version) == (group, version)), key=_get_plural
+    )
+    if not matching:
         return None
-    entries = [entry for each in found for entry in _entries(each)]
+    entries = [entry for resource in matching for entry in _build_legacy_entries(resource)]
     head: Object = {"kind": "APIResourceList", "apiVersion": "v1"} if group else {"kind": "APIResourceList"}
-    return {**head, "groupVersion": found[0].api_version, "resources": entries}
+    return {**head, "groupVersion": matching[0].api_version, "resources": entries}
 
 
-def aggregated(resources: Iterable[Resource], *, core: bool) -> Object:
+def build_aggregated_discovery(resources: Iterable[Resource], *, core: bool) -> Object:
     """The `APIGroupDiscoveryList` of `/api` (``core``) or `/apis`: all resources in one document."""
-    every = sorted(resources, key=_plural)
-    groups = {group: versions for group, versions in _versions(every).items() if (group == "") is core}
+    ordered = sorted(resources, key=_get_plural)
+    groups = {group: versions for group, versions in _collect_group_versions(ordered).items() if (group == "") is core}
     by_version: dict[tuple[str, str], list[Resource]] = {}
-    for each in every:
-        by_version.setdefault((each.group, each.version), []).append(each)
+    for resource in ordered:
+        by_version.setdefault((resource.group, resource.version), []).append(resource)
     return {
         "kind": "APIGroupDiscoveryList",
         "apiVersion": AGGREGATED_VERSION,
         "metadata": {},
-        "items": [_aggregated_group(group, versions, by_version) for group, versions in groups.items()],
+        "items": [_build_aggregated_group(group, versions, by_version) for group, versions in groups.items()],
     }
 
 
-def version_order(version: str) -> tuple[int, int, int, str]:
+def version_sort_key(version: str) -> tuple[int, int, int, str]:
     """A sort key for Kubernetes' order of versions: v2, v1, v1beta2, v1beta1, v1alpha1, then others by name."""
-    match = _version(version)
+    match = _match_version(version)
     if match is None:
         return (3, 0, 0, version)
     stage = {None: 0, "beta": 1, "alpha": 2}[match[2]]
     return (stage, -int(match[1]), -int(match[3] or 0), version)
 
 
-def _plural(resource: Resource) -> str:
+def _get_plural(resource: Resource) -> str:
     return resource.plural
 
 
-def _versions(resources: Iterable[Resource]) -> dict[str, list[str]]:
+def _collect_group_versions(resources: Iterable[Resource]) -> dict[str, list[str]]:
     """The versions of each group; groups and versions are in the order of preference."""
-    found: dict[str, set[str]] = {}
-    for each in resources:
-        found.setdefault(each.group, set()).add(each.version)
-    known = {group: index for index, group in enumerate(GROUP_ORDER)}
-    ordered = sorted(found, key=lambda group: (known.get(group, len(known)), group))
-    return {group: sorted(found[group], key=version_order) for group in ordered}
+    versions_by_group: dict[str, set[str]] = {}
+    for resource in resources:
+        versions_by_group.setdefault(resource.group, set()).add(resource.version)
+    ranks = {group: index for index, group in enumerate(GROUP_ORDER)}
+    ordered = sorted(versions_by_group, key=lambda group: (ranks.get(group, len(ranks)), group))
+    return {group: sorted(versions_by_group[group], key=version_sort_key) for group in ordered}
 
 
-def _group(group: str, versions: list[str]) -> Object:
+def _build_group_entry(group: str, versions: list[str]) -> Object:
     entries = [{"groupVersion": f"{group}/{version}" if group else version, "version": version} for version in versions]
     return {"name": group, "versions": entries, "preferredVersion": entries[0]}
 
 
-def _entries(resource: Resource) -> list[Object]:
+def _build_legacy_entries(resource: Resource) -> list[Object]:
     """The entries of a resource and its subresources in the legacy list."""
     entry: Object = {
         "name": resource.plural,
@@ -126,17 +130,17 @@ def _entries(resource: Resource) -> list[Object]:
         "namespaced": resource.namespaced,
         "kind": resource.kind,
         "verbs": list(resource.verbs),
-        **_names(resource),
+        **_build_alias_fields(resource),
     }
     if "delete" in resource.verbs:
         entry["storageVersionHash"] = storage_version_hash(resource)
     entries = [entry]
-    for below in resource.subresources.values():
-        other: Object = {"name": f"{resource.plural}/{below.name}", "singularName": ""}
-        other["namespaced"] = resource.namespaced
-        if (below.group, below.version) != (resource.group, resource.version):
-            other |= {"group": below.group, "version": below.version}
-        entries.append({**other, "kind": below.kind, "verbs": list(below.verbs)})
+    for subresource in resource.subresources.values():
+        subresource_entry: Object = {"name": f"{resource.plural}/{subresource.name}", "singularName": ""}
+        subresource_entry["namespaced"] = resource.namespaced
+        if (subresource.group, subresource.version) != (resource.group, resource.version):
+            subresource_entry |= {"group": subresource.group, "version": subresource.version}
+        entries.append({**subresource_entry, "kind": subresource.kind, "verbs": list(subresource.verbs)})
     return entries
 
 
@@ -154,16 +158,18 @@ def storage_version_hash(resource: Resource) -> str:
     return base64.b64encode(digest[:8]).decode()
 
 
-def _names(resource: Resource) -> dict[str, Any]:
+def _build_alias_fields(resource: Resource) -> dict[str, Any]:
     names = {"shortNames": list(resource.short_names), "categories": list(resource.categories)}
     return {key: value for key, value in names.items() if value}
 
 
-def _aggregated_group(group: str, versions: list[str], resources: Mapping[tuple[str, str], list[Resource]]) -> Object:
+def _build_aggregated_group(
+    group: str, versions: list[str], resources: Mapping[tuple[str, str], list[Resource]]
+) -> Object:
     entries = [
         {
             "version": version,
-            "resources": [_aggregated(each) for each in resources[group, version]],
+            "resources": [_build_aggregated_resource(resource) for resource in resources[group, version]],
             "freshness": "Current",
         }
         for version in versions
@@ -172,25 +178,25 @@ def _aggregated_group(group: str, versions: list[str], resources: Mapping[tuple[
     return {"metadata": {**metadata, "creationTimestamp": None}, "versions": entries}
 
 
-def _aggregated(resource: Resource) -> Object:
+def _build_aggregated_resource(resource: Resource) -> Object:
     entry: Object = {
         "resource": resource.plural,
-        "responseKind": _kind(resource.group, resource.version, resource.kind),
+        "responseKind": _build_group_version_kind(resource.group, resource.version, resource.kind),
         "scope": "Namespaced" if resource.namespaced else "Cluster",
         "singularResource": resource.singular,
         "verbs": list(resource.verbs),
-        **_names(resource),
+        **_build_alias_fields(resource),
     }
-    below = [
+    subresources = [
         {
-            "subresource": each.name,
-            "responseKind": _kind(each.group, each.version, each.kind),
-            "verbs": list(each.verbs),
+            "subresource": subresource.name,
+            "responseKind": _build_group_version_kind(subresource.group, subresource.version, subresource.kind),
+            "verbs": list(subresource.verbs),
         }
-        for each in resource.subresources.values()
+        for subresource in resource.subresources.values()
     ]
-    return {**entry, "subresources": below} if below else entry
+    return {**entry, "subresources": subresources} if subresources else entry
 
 
-def _kind(group: str, version: str, kind: str) -> Object:
+def _build_group_version_kind(group: str, version: str, kind: str) -> Object:
     return {"group": group, "version": version, "kind": kind}

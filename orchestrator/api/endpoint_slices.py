@@ -6,22 +6,22 @@ from collections.abc import Iterator, Sequence
 from functools import lru_cache
 from typing import Any
 
-from orchestrator.api.cells import UNSET, age_of, columns, joined, name_of
+from orchestrator.api.cells import UNSET, format_object_age, join_truncated, name_of, parse_columns
 from orchestrator.api.kind_warnings import UpdateWarningRules
 from orchestrator.api.strategy import setdefault
-from orchestrator.apimachinery.addresses import REMEMBERED, address_errors, endpoint_errors
+from orchestrator.apimachinery.addresses import CACHE_SIZE, address_errors, endpoint_errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
     Path,
     duplicate,
-    fixed,
     invalid,
     not_supported,
     required,
     too_many,
+    validate_immutable_without_value,
 )
-from orchestrator.apimachinery.names import dns_label, dns_subdomain, label_key, label_value
+from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain, check_label_key, check_label_value
 
 _ADDRESS_TYPES = ("FQDN", "IPv4", "IPv6")
 _PROTOCOLS = ("SCTP", "TCP", "UDP")
@@ -31,10 +31,10 @@ MAX_ADDRESSES = 100
 """The maximum number of addresses of one endpoint."""
 MAX_PORTS = 20_000
 MAX_HINTS = 8
-_HINTS = (("forZones", label_value), ("forNodes", dns_subdomain))
+_HINTS = (("forZones", check_label_value), ("forNodes", check_dns_subdomain))
 
 
-def _default(obj: Object) -> None:
+def _set_slice_defaults(obj: Object) -> None:
     for port in obj.setdefault("ports", None) or ():
         setdefault(port, "name", "")
         setdefault(port, "protocol", "TCP")
@@ -47,13 +47,13 @@ def _default(obj: Object) -> None:
 
 
 def _drop_topology(obj: Object) -> None:
-    """``deprecatedTopology`` cannot be written in v1."""
+    """Drop ``deprecatedTopology``, which cannot be written in v1."""
     for endpoint in obj.get("endpoints") or ():
         if "deprecatedTopology" in endpoint:
             del endpoint["deprecatedTopology"]
 
 
-def _changed(new: Object, old: Object) -> bool:
+def _has_slice_changed(new: Object, old: Object) -> bool:
     """Whether the labels or anything outside the metadata changed."""
     keys = ("endpoints", "ports", "addressType")
     if any(new.get(key) != old.get(key) for key in keys):
@@ -61,30 +61,30 @@ def _changed(new: Object, old: Object) -> bool:
     return bool(new["metadata"].get("labels") != old["metadata"].get("labels"))
 
 
-def _check(obj: Object) -> list[FieldError]:
+def _validate_slice(obj: Object) -> list[FieldError]:
     kind = obj.get("addressType")
     errors: list[FieldError] = []
     if not kind:
         errors.append(required("addressType"))
     elif kind not in _ADDRESS_TYPES:
         errors.append(not_supported("addressType", kind, _ADDRESS_TYPES))
-    _check_ports(obj.get("ports") or (), errors)
+    _validate_ports(obj.get("ports") or (), errors)
     return errors
 
 
-def _check_new(obj: Object) -> list[FieldError]:
+def _validate_new_slice(obj: Object) -> list[FieldError]:
     errors: list[FieldError] = []
-    _check_endpoints(obj.get("endpoints") or (), obj.get("addressType") or "", errors)
+    _validate_endpoints(obj.get("endpoints") or (), obj.get("addressType") or "", errors)
     return errors
 
 
-def _check_update(new: Object, old: Object) -> list[FieldError]:
-    """Unchanged endpoints stay valid, even if an earlier release accepted more."""
-    errors = [] if new.get("endpoints") == old.get("endpoints") else _check_new(new)
-    return errors + fixed("addressType", new.get("addressType"), old.get("addressType"))
+def _validate_slice_update(new: Object, old: Object) -> list[FieldError]:
+    """Validate an update. Unchanged endpoints stay valid, even if an earlier release accepted more."""
+    errors = [] if new.get("endpoints") == old.get("endpoints") else _validate_new_slice(new)
+    return errors + validate_immutable_without_value("addressType", new.get("addressType"), old.get("addressType"))
 
 
-def _check_endpoints(endpoints: Sequence[Object], kind: str, errors: list[FieldError]) -> None:
+def _validate_endpoints(endpoints: Sequence[Object], address_type: str, errors: list[FieldError]) -> None:
     if len(endpoints) > MAX_ENDPOINTS:
         errors.append(too_many(_ENDPOINTS, len(endpoints), MAX_ENDPOINTS))
         return
@@ -92,10 +92,10 @@ def _check_endpoints(endpoints: Sequence[Object], kind: str, errors: list[FieldE
         addresses = endpoint.get("addresses") or []
         if (
             len(addresses) == 1
-            and _is_valid(addresses[0], kind)
+            and _is_valid_address(addresses[0], address_type)
             and "hostname" not in endpoint
             and "hints" not in endpoint
-            and ("nodeName" not in endpoint or not dns_subdomain(endpoint["nodeName"]))
+            and ("nodeName" not in endpoint or not check_dns_subdomain(endpoint["nodeName"]))
         ):
             continue
         path = _ENDPOINTS.index(position)
@@ -104,57 +104,59 @@ def _check_endpoints(endpoints: Sequence[Object], kind: str, errors: list[FieldE
         elif len(addresses) > MAX_ADDRESSES:
             errors.append(too_many(path.child("addresses"), len(addresses), MAX_ADDRESSES))
         for number, address in enumerate(addresses):
-            errors.extend(_address_errors(path.child("addresses"), address, kind, number))
-        for key, rule in (("nodeName", dns_subdomain), ("hostname", dns_label)):
+            errors.extend(_validate_address(path.child("addresses"), address, address_type, number))
+        for key, rule in (("nodeName", check_dns_subdomain), ("hostname", check_dns_label)):
             if (name := endpoint.get(key)) is not None:
                 errors.extend(invalid(path.child(key), name, text) for text in rule(name))
-        errors.extend(_hint_errors(endpoint.get("hints") or {}, path.child("hints")))
+        errors.extend(_validate_hints(endpoint.get("hints") or {}, path.child("hints")))
 
 
-@lru_cache(REMEMBERED)
-def _is_valid(address: str, kind: str) -> bool:
-    return not _address_errors(_ENDPOINTS, address, kind, 0)
+@lru_cache(CACHE_SIZE)
+def _is_valid_address(address: str, address_type: str) -> bool:
+    return not _validate_address(_ENDPOINTS, address, address_type, 0)
 
 
-def _hint_errors(hints: Object, path: Path) -> Iterator[FieldError]:
+def _validate_hints(hints: Object, path: Path) -> Iterator[FieldError]:
     for key, rule in _HINTS:
         names = [hint.get("name") or "" for hint in hints.get(key) or ()]
         if len(names) > MAX_HINTS:
             yield too_many(path.child(key), len(names), MAX_HINTS)
             return
         for position, name in enumerate(names):
-            place = path.child(key).index(position).child("name")
+            name_path = path.child(key).index(position).child("name")
             if name in names[:position]:
-                yield duplicate(place, name)
-            yield from (invalid(place, name, text) for text in rule(name))
+                yield duplicate(name_path, name)
+            yield from (invalid(name_path, name, text) for text in rule(name))
 
 
-def _address_errors(addresses: Path, address: str, kind: str, position: int) -> list[FieldError]:
+def _validate_address(addresses: Path, address: str, address_type: str, position: int) -> list[FieldError]:
     path = addresses.index(position)
-    if kind == "FQDN":
-        return _name_errors(path, address)
-    if kind not in _ADDRESS_TYPES:
+    if address_type == "FQDN":
+        return _validate_fqdn(path, address)
+    if address_type not in _ADDRESS_TYPES:
         return []
-    errors = address_errors(path, address, canonical=kind == "IPv6")
+    errors = address_errors(path, address, canonical=address_type == "IPv6")
     if errors:
         return errors
-    if (":" in address) is not (kind == "IPv6"):
-        return [invalid(addresses, address, f"must be an {kind} address"), *endpoint_errors(path, address)]
+    if (":" in address) is not (address_type == "IPv6"):
+        return [invalid(addresses, address, f"must be an {address_type} address"), *endpoint_errors(path, address)]
     return endpoint_errors(path, address)
 
 
-def _name_errors(path: Path, name: str) -> list[FieldError]:
+def _validate_fqdn(path: Path, name: str) -> list[FieldError]:
     if not name:
         return [required(path)]
     name = name.removesuffix(".")
-    if texts := dns_subdomain(name):
-        return [invalid(path, name, ",".join(texts))]
+    if messages := check_dns_subdomain(name):
+        return [invalid(path, name, ",".join(messages))]
     if "." not in name:
         return [invalid(path, name, "should be a domain with at least two segments separated by dots")]
-    return [invalid(path, label, ",".join(texts)) for label in name.split(".") if (texts := dns_label(label))][:1]
+    return [
+        invalid(path, label, ",".join(messages)) for label in name.split(".") if (messages := check_dns_label(label))
+    ][:1]
 
 
-def _check_ports(ports: Sequence[Object], errors: list[FieldError]) -> None:
+def _validate_ports(ports: Sequence[Object], errors: list[FieldError]) -> None:
     if len(ports) > MAX_PORTS:
         errors.append(too_many(_PORTS, len(ports), MAX_PORTS))
         return
@@ -162,7 +164,7 @@ def _check_ports(ports: Sequence[Object], errors: list[FieldError]) -> None:
     for position, port in enumerate(ports):
         path, name = _PORTS.index(position), port.get("name") or ""
         if name:
-            errors.extend(invalid(path.child("name"), name, text) for text in dns_label(name))
+            errors.extend(invalid(path.child("name"), name, text) for text in check_dns_label(name))
         if name in names:
             errors.append(duplicate(path.child("name"), name))
         names.add(name)
@@ -170,24 +172,26 @@ def _check_ports(ports: Sequence[Object], errors: list[FieldError]) -> None:
             errors.append(not_supported(path.child("protocol"), port.get("protocol"), _PROTOCOLS))
         application = port.get("appProtocol")
         if application is not None:
-            errors.extend(invalid(path.child("appProtocol"), application, text) for text in label_key(application))
+            errors.extend(
+                invalid(path.child("appProtocol"), application, text) for text in check_label_key(application)
+            )
 
 
-def _warnings(obj: Object) -> list[str]:
+def _collect_slice_warnings(obj: Object) -> list[str]:
     return ["spec.addressType: FQDN endpoints are deprecated"] if obj.get("addressType") == "FQDN" else []
 
 
-def _row(obj: Object, now: float) -> list[Any]:
+def _build_slice_row(obj: Object, now: float) -> list[Any]:
     ports = [
         str(port["port"]) if port.get("port") is not None else port.get("name", "*") for port in obj.get("ports") or ()
     ]
-    addresses = [address for each in obj.get("endpoints") or () for address in each.get("addresses") or ()]
+    addresses = [address for endpoint in obj.get("endpoints") or () for address in endpoint.get("addresses") or ()]
     return [
         name_of(obj),
         obj.get("addressType") or "",
-        joined(ports) or UNSET,
-        joined(addresses) or UNSET,
-        age_of(obj, now),
+        join_truncated(ports) or UNSET,
+        join_truncated(addresses) or UNSET,
+        format_object_age(obj, now),
     ]
 
 
@@ -195,15 +199,15 @@ RULES = (
     UpdateWarningRules(
         group="discovery.k8s.io",
         kind="EndpointSlice",
-        counts=_changed,
-        default=_default,
-        check=_check,
+        bumps_generation=_has_slice_changed,
+        default=_set_slice_defaults,
+        check=_validate_slice,
         create=_drop_topology,
         update=lambda new, _old: _drop_topology(new),
-        check_new=_check_new,
-        check_update=_check_update,
-        warn=_warnings,
-        columns=columns("Name", "AddressType", "Ports", "Endpoints", "Age"),
-        row=_row,
+        check_new=_validate_new_slice,
+        check_update=_validate_slice_update,
+        warn=_collect_slice_warnings,
+        columns=parse_columns("Name", "AddressType", "Ports", "Endpoints", "Age"),
+        row=_build_slice_row,
     ),
 )

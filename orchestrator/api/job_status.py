@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from orchestrator.api.counts import not_negative
+from orchestrator.api.counts import validate_non_negative
 from orchestrator.api.job_policies import IndexesError, count_indexes
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import OMITTED, FieldError, Path, duplicate, invalid, required
@@ -14,33 +14,37 @@ _CONDITIONS = _STATUS.child("conditions")
 _TERMINAL = ("Failed", "Complete", "FailureTarget")
 
 
-def check_job_status(new: Object, old: Object) -> list[FieldError]:
+def validate_job_status(new: Object, old: Object) -> list[FieldError]:
     status, before, spec = new.get("status") or {}, old.get("status") or {}, new.get("spec") or {}
-    holds, held = _conditions(status), _conditions(before)
+    new_conditions, old_conditions = _collect_true_conditions(status), _collect_true_conditions(before)
     changed = {key for key in status.keys() | before.keys() if status.get(key) != before.get(key)}
-    errors = not_negative(status, _STATUS, "active", "succeeded", "failed", "ready", "terminating")
-    errors.extend(_uncounted_errors(status.get("uncountedTerminatedPods") or {}))
-    if holds != held or changed & {"startTime", "completionTime"}:
-        errors.extend(_ending_errors(status, spec, holds, held))
-    if holds & {"Complete", "Failed"} and (changed & {"active", "terminating"} or holds != held):
+    errors = validate_non_negative(status, _STATUS, "active", "succeeded", "failed", "ready", "terminating")
+    errors.extend(_validate_uncounted_pods(status.get("uncountedTerminatedPods") or {}))
+    if new_conditions != old_conditions or changed & {"startTime", "completionTime"}:
+        errors.extend(_validate_terminal_status(status, spec, new_conditions, old_conditions))
+    if new_conditions & {"Complete", "Failed"} and (
+        changed & {"active", "terminating"} or new_conditions != old_conditions
+    ):
         for key in ("active", "terminating"):
             if (status.get(key) or 0) > 0:
                 errors.append(invalid(_STATUS.child(key), status[key], f"{key}>0 is invalid for finished job"))
-    errors.extend(_index_errors(status, spec, changed))
+    errors.extend(_validate_status_indexes(status, spec, changed))
     if changed & {"ready", "active"} and (status.get("ready") or 0) > (status.get("active") or 0):
         errors.append(invalid(_STATUS.child("ready"), status["ready"], "cannot set more ready pods than active"))
-    errors.extend(_decrease_errors(status, before, spec))
-    lost = [name for name in _TERMINAL if name in held and name not in holds]
+    errors.extend(_validate_counters_never_decrease(status, before, spec))
+    lost = [name for name in _TERMINAL if name in old_conditions and name not in new_conditions]
     errors.extend(invalid(_CONDITIONS, OMITTED, f"cannot disable the terminal {name}=True condition") for name in lost)
     return errors
 
 
-def _conditions(status: Object) -> set[str]:
+def _collect_true_conditions(status: Object) -> set[str]:
     """The types of the conditions that hold."""
-    return {each.get("type") or "" for each in status.get("conditions") or () if each.get("status") == "True"}
+    return {
+        condition.get("type") or "" for condition in status.get("conditions") or () if condition.get("status") == "True"
+    }
 
 
-def _uncounted_errors(pods: Object) -> Iterator[FieldError]:
+def _validate_uncounted_pods(pods: Object) -> Iterator[FieldError]:
     seen: set[str] = set()
     for key in ("succeeded", "failed"):
         for position, uid in enumerate(pods.get(key) or ()):
@@ -52,31 +56,33 @@ def _uncounted_errors(pods: Object) -> Iterator[FieldError]:
             seen.add(uid)
 
 
-def _ending_errors(status: Object, spec: Object, holds: set[str], held: set[str]) -> Iterator[FieldError]:
+def _validate_terminal_status(
+    status: Object, spec: Object, new_conditions: set[str], old_conditions: set[str]
+) -> Iterator[FieldError]:
     """Validates the status of a job that is ending. It runs when the conditions or times change."""
     started, ended = status.get("startTime"), status.get("completionTime")
-    for one, other in (("Complete", "Failed"), ("Complete", "FailureTarget")):
-        if {one, other} <= holds:
-            yield invalid(_CONDITIONS, OMITTED, f"cannot set {one}=True and {other}=true conditions")
-    if ended and "Complete" not in holds:
+    for first, other in (("Complete", "Failed"), ("Complete", "FailureTarget")):
+        if {first, other} <= new_conditions:
+            yield invalid(_CONDITIONS, OMITTED, f"cannot set {first}=True and {other}=true conditions")
+    if ended and "Complete" not in new_conditions:
         text = "cannot set completionTime when there is no Complete=True condition"
         yield invalid(_STATUS.child("completionTime"), ended, text)
-    if not ended and "Complete" in holds:
+    if not ended and "Complete" in new_conditions:
         yield required(_STATUS.child("completionTime"), "completionTime is required for Complete jobs")
     if started and ended and ended < started:
         yield invalid(_STATUS.child("completionTime"), ended, "must be equal to or after `startTime`")
     for end, cause in (("Failed", "FailureTarget"), ("Complete", "SuccessCriteriaMet")):
-        if end in holds and cause not in holds and end not in held:
+        if end in new_conditions and cause not in new_conditions and end not in old_conditions:
             yield invalid(_CONDITIONS, OMITTED, f"cannot set {end}=True condition without the {cause}=true condition")
     idle = spec.get("suspend") and spec.get("completions") == 0
-    if holds & {"Complete", "Failed"} and not started and not idle:
+    if new_conditions & {"Complete", "Failed"} and not started and not idle:
         yield required(_STATUS.child("startTime"), "startTime is required for finished job")
     for other in ("Failed", "FailureTarget"):
-        if {"SuccessCriteriaMet", other} <= holds:
+        if {"SuccessCriteriaMet", other} <= new_conditions:
             yield invalid(_CONDITIONS, OMITTED, f"cannot set SuccessCriteriaMet=True and {other}=true conditions")
 
 
-def _index_errors(status: Object, spec: Object, changed: set[str]) -> Iterator[FieldError]:
+def _validate_status_indexes(status: Object, spec: Object, changed: set[str]) -> Iterator[FieldError]:
     completions, indexed = spec.get("completions"), spec.get("completionMode") == "Indexed"
     for key in ("completedIndexes", "failedIndexes"):
         if key not in changed or status.get(key) is None:
@@ -93,11 +99,11 @@ def _index_errors(status: Object, spec: Object, changed: set[str]) -> Iterator[F
             yield invalid(path, text, "cannot set non-null failedIndexes when backoffLimitPerIndex is null")
 
 
-def _decrease_errors(status: Object, before: Object, spec: Object) -> Iterator[FieldError]:
+def _validate_counters_never_decrease(status: Object, before: Object, spec: Object) -> Iterator[FieldError]:
     resizable = spec.get("completionMode") == "Indexed" and spec.get("completions") == spec.get("parallelism")
     for key in ("failed",) if resizable else ("failed", "succeeded"):
         if (status.get(key) or 0) < (before.get(key) or 0):
             yield invalid(_STATUS.child(key), status.get(key) or 0, f"cannot decrease the {key} counter")
-    ended, was = status.get("completionTime"), before.get("completionTime")
-    if ended and was and ended != was:
+    ended, previously_ended = status.get("completionTime"), before.get("completionTime")
+    if ended and previously_ended and ended != previously_ended:
         yield invalid(_STATUS.child("completionTime"), ended, "field is immutable")

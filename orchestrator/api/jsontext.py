@@ -13,15 +13,15 @@ DUPLICATE_LIMIT: Final = 100
 """The maximum number of strict decoding errors that are reported, as in Kubernetes' decoder."""
 
 
-class TextError(ValueError):
+class BodyParseError(ValueError):
     """The body is not valid for its media type. The message is for the client."""
 
 
 ORDER_LIMIT: Final = 10_000
-"""The maximum number of entries that ``order`` returns."""
+"""The maximum number of entries that ``list_strict_errors_in_order`` returns."""
 
 
-class Parsed(NamedTuple):
+class ParsedBody(NamedTuple):
     """A parsed value, and its strict errors such as ``duplicate field "metadata.labels.a"``."""
 
     value: Any
@@ -29,21 +29,22 @@ class Parsed(NamedTuple):
 
 
 def parse(body: bytes | str) -> Any:
-    """The parsed value. The last of several duplicate keys wins. Raises `TextError`."""
+    """The parsed value. The last of several duplicate keys wins. Raises `BodyParseError`."""
     try:
         return orjson.loads(body)
     except orjson.JSONDecodeError as error:
-        raise TextError(f"json: {error}") from None
+        raise BodyParseError(f"json: {error}") from None
 
 
-def parse_strict(body: bytes | str) -> Parsed:
-    """The parsed value with its duplicate keys. Raises `TextError`."""
+def parse_strict(body: bytes | str) -> ParsedBody:
+    """The parsed value with its duplicate keys. Raises `BodyParseError`."""
     value = parse(body)
-    return Parsed(value, [] if _keeps_every_field(value, body) else duplicates(body))
+    return ParsedBody(value, [] if _keeps_every_field(value, body) else find_duplicate_keys(body))
 
 
 def _keeps_every_field(value: Any, body: bytes | str) -> bool:
-    """Whether ``value`` certainly has every field of the text. This test takes a tenth of the time of ``duplicates``.
+    """Whether ``value`` certainly has every field of the text. This test takes a tenth of the time of
+    ``find_duplicate_keys``.
 
     It compares the number of colons in the text and in the re-encoded value. Each field adds one colon, and colons
     inside strings occur in both, so the value has fewer colons if a duplicate field was dropped.
@@ -57,58 +58,58 @@ def _keeps_every_field(value: Any, body: bytes | str) -> bool:
         return False
 
 
-def duplicates(body: bytes | str) -> list[str]:
+def find_duplicate_keys(body: bytes | str) -> list[str]:
     """The duplicate keys in a text that `parse` accepts, as errors in the order of the text."""
-    return [error for error in _fields(body) if error.startswith("duplicate")][:DUPLICATE_LIMIT]
+    return [error for error in _scan_field_errors(body) if error.startswith("duplicate")][:DUPLICATE_LIMIT]
 
 
-def order(body: bytes | str) -> list[str]:
+def list_strict_errors_in_order(body: bytes | str) -> list[str]:
     """The possible strict errors of a text with duplicate keys, in text order: each duplicate key, and ``unknown field
     ...`` for every field.
 
     Go finds both kinds of errors in one pass. Here only later code, which knows the type, can tell which fields are
     really unknown.
     """
-    return _fields(body)[:ORDER_LIMIT]
+    return _scan_field_errors(body)[:ORDER_LIMIT]
 
 
-def _fields(body: bytes | str) -> list[str]:
-    found: list[_Doubled] = []
+def _scan_field_errors(body: bytes | str) -> list[str]:
+    objects_with_duplicates: list[_ObjectWithDuplicates] = []
 
-    def build(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-        made = dict(pairs)
-        if len(made) == len(pairs):
-            return made
-        found.append(doubled := _Doubled(made))
-        doubled.pairs = pairs
-        return doubled
+    def build_object(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+        mapping = dict(pairs)
+        if len(mapping) == len(pairs):
+            return mapping
+        objects_with_duplicates.append(with_duplicates := _ObjectWithDuplicates(mapping))
+        with_duplicates.pairs = pairs
+        return with_duplicates
 
     try:
-        root = json.loads(body, object_pairs_hook=build)
+        root = json.loads(body, object_pairs_hook=build_object)
     except RecursionError:
-        raise TextError("json: exceeded max depth") from None
-    if not found:
+        raise BodyParseError("json: exceeded max depth") from None
+    if not objects_with_duplicates:
         return []
     errors: dict[str, None] = {}
-    _collect(root, "", errors)
+    _collect_field_errors(root, "", errors)
     return list(errors)
 
 
-class _Doubled(dict[str, Any]):
+class _ObjectWithDuplicates(dict[str, Any]):
     """An object with duplicate keys. ``pairs`` has all of them."""
 
     __slots__ = ("pairs",)
     pairs: list[tuple[str, Any]]
 
 
-def _collect(value: Any, path: str, errors: dict[str, None]) -> None:
+def _collect_field_errors(value: Any, path: str, errors: dict[str, None]) -> None:
     if isinstance(value, list):
         for index, item in enumerate(value):
-            _collect(item, f"{path}[{index}]", errors)
+            _collect_field_errors(item, f"{path}[{index}]", errors)
     elif isinstance(value, dict):
         seen: set[str] = set()
-        for key, item in value.pairs if isinstance(value, _Doubled) else value.items():
-            below = f"{path}.{key}" if path else key
-            errors[f"{'duplicate' if key in seen else 'unknown'} field {quote(below)}"] = None
+        for key, item in value.pairs if isinstance(value, _ObjectWithDuplicates) else value.items():
+            child_path = f"{path}.{key}" if path else key
+            errors[f"{'duplicate' if key in seen else 'unknown'} field {quote(child_path)}"] = None
             seen.add(key)
-            _collect(item, below, errors)
+            _collect_field_errors(item, child_path, errors)

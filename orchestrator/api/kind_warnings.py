@@ -10,7 +10,7 @@ from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path
 
-OLD_NODE_LABELS = {
+DEPRECATED_NODE_LABELS = {
     "beta.kubernetes.io/arch": 'deprecated since v1.14; use "kubernetes.io/arch" instead',
     "beta.kubernetes.io/os": 'deprecated since v1.14; use "kubernetes.io/os" instead',
     "failure-domain.beta.kubernetes.io/region": 'deprecated since v1.17; use "topology.kubernetes.io/region" instead',
@@ -37,34 +37,34 @@ class UpdateWarningRules(Rules):
         return Rules.warnings(self, new, None) if old is None else self.warn_update(new, old)
 
 
-def old_label_keys(expressions: Iterable[Object] | None, path: Path) -> Iterator[str]:
+def warn_deprecated_label_keys(expressions: Iterable[Object] | None, path: Path) -> Iterator[str]:
     """Warns about the expressions of a selector that name a deprecated node label."""
     for position, expression in enumerate(expressions or ()):
-        if (key := expression.get("key")) in OLD_NODE_LABELS:
-            yield f"{path.index(position).child('key')}: {key} is {OLD_NODE_LABELS[key]}"
+        if (key := expression.get("key")) in DEPRECATED_NODE_LABELS:
+            yield f"{path.index(position).child('key')}: {key} is {DEPRECATED_NODE_LABELS[key]}"
 
 
-def unusual_address(text: str, path: Path) -> Iterator[str]:
+def warn_noncanonical_address(text: str, path: Path) -> Iterator[str]:
     """Warns about an IPv6 address or network that is not in canonical form. Validation refuses such IPv4 ones."""
     if ":" not in text:
         return
-    what, parse = ("CIDR value", ip_network) if "/" in text else ("address", ip_address)
+    description, parse = ("CIDR value", ip_network) if "/" in text else ("address", ip_address)
     try:
-        usual = str(parse(text))
+        canonical = str(parse(text))
     except ValueError:
         return  # some fields are not validated
-    if usual != text:
-        yield f'{path}: IPv6 {what} "{text}" should be in RFC 5952 canonical format ("{usual}")'
+    if canonical != text:
+        yield f'{path}: IPv6 {description} "{text}" should be in RFC 5952 canonical format ("{canonical}")'
 
 
-def load_balancer_warnings(obj: Object) -> list[str]:
+def collect_load_balancer_warnings(obj: Object) -> list[str]:
     """Warnings for the status of a Service or an Ingress."""
-    entrances = ((obj.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
-    addresses = (each.get("ip") or "" for each in entrances)
-    return list(unusual_addresses(addresses, Path("status", "loadBalancer", "ingress")))
+    ingresses = ((obj.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
+    addresses = (ingress.get("ip") or "" for ingress in ingresses)
+    return list(warn_noncanonical_addresses(addresses, Path("status", "loadBalancer", "ingress")))
 
 
-def unusual_addresses(texts: Iterable[str] | None, path: Path) -> Iterator[str]:
-    for position, text in enumerate(texts or ()):
+def warn_noncanonical_addresses(addresses: Iterable[str] | None, path: Path) -> Iterator[str]:
+    for position, text in enumerate(addresses or ()):
         if ":" in text:
-            yield from unusual_address(text, path.index(position))
+            yield from warn_noncanonical_address(text, path.index(position))

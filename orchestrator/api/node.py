@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
-from orchestrator.api.cells import age_of, columns, name_of
+from orchestrator.api.cells import format_object_age, name_of, parse_columns
 from orchestrator.api.core.placement_validation import validate_tolerations
 from orchestrator.api.core.resource_validation import validate_resources
-from orchestrator.api.kind_warnings import OLD_NODE_LABELS
+from orchestrator.api.kind_warnings import DEPRECATED_NODE_LABELS
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, fixed, invalid
+from orchestrator.apimachinery.field import FieldError, Path, invalid, validate_immutable_without_value
 from orchestrator.apimachinery.meta import validate_labels
-from orchestrator.apimachinery.names import dns_label
+from orchestrator.apimachinery.names import check_dns_label
 
 _SCHEDULING = Path("scheduling")
 
 
-def _check(obj: Object) -> list[FieldError]:
+def _validate_runtime_class(obj: Object) -> list[FieldError]:
     handler = obj.get("handler") or ""
-    errors = [invalid("handler", handler, text) for text in dns_label(handler)]
+    errors = [invalid("handler", handler, text) for text in check_dns_label(handler)]
     overhead = obj.get("overhead")
     if overhead is not None:
         errors.extend(validate_resources({"limits": overhead.get("podFixed")}, Path("overhead")))
@@ -28,9 +28,11 @@ def _check(obj: Object) -> list[FieldError]:
     return errors
 
 
-def _warnings(obj: Object) -> list[str]:
+def _collect_runtime_class_warnings(obj: Object) -> list[str]:
     labels = (obj.get("scheduling") or {}).get("nodeSelector") or ()
-    return [f"scheduling.nodeSelector: {OLD_NODE_LABELS[key]}" for key in labels if key in OLD_NODE_LABELS]
+    return [
+        f"scheduling.nodeSelector: {DEPRECATED_NODE_LABELS[key]}" for key in labels if key in DEPRECATED_NODE_LABELS
+    ]
 
 
 RULES = (
@@ -40,10 +42,12 @@ RULES = (
         namespaced=False,
         create_on_update=True,
         unconditional_update=False,
-        check=_check,
-        warn=_warnings,
-        check_update=lambda new, old: fixed("handler", new.get("handler"), old.get("handler")),
-        columns=columns("Name", "Handler", "Age"),
-        row=lambda obj, now: [name_of(obj), obj.get("handler") or "", age_of(obj, now)],
+        check=_validate_runtime_class,
+        warn=_collect_runtime_class_warnings,
+        check_update=lambda new, old: validate_immutable_without_value(
+            "handler", new.get("handler"), old.get("handler")
+        ),
+        columns=parse_columns("Name", "Handler", "Age"),
+        row=lambda obj, now: [name_of(obj), obj.get("handler") or "", format_object_age(obj, now)],
     ),
 )

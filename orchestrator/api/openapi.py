@@ -18,120 +18,135 @@ from orchestrator.api.openapi_components import (
     OBJECT_META,
     PATCH,
     Dialect,
-    components,
-    custom_components,
+    build_components,
+    build_custom_components,
 )
-from orchestrator.api.openapi_paths import DELETE_OPTIONS, RESOURCE_LIST, STATUS, group_path, paths, second
-from orchestrator.api.schema import Resource, Type, schema
+from orchestrator.api.openapi_paths import (
+    DELETE_OPTIONS,
+    RESOURCE_LIST,
+    STATUS,
+    build_group_version_path,
+    build_resource_paths,
+    convert_path_to_v2,
+)
+from orchestrator.api.schema import Resource, Type, load_schema
 from orchestrator.apimachinery.encoded import Object
 
-Key = tuple[str, str, str]
+GroupVersionKind = tuple[str, str, str]
 """Group, version and kind."""
-Custom = Mapping[Key, Object | None]
+CustomSchemas = Mapping[GroupVersionKind, Object | None]
 """The openAPIV3Schema of each custom kind; None for a kind without one."""
 
-NO_CUSTOM: Final[Custom] = {}
+NO_CUSTOM: Final[CustomSchemas] = {}
 
 _META: Final = (STATUS, DELETE_OPTIONS, RESOURCE_LIST, OBJECT_META, LIST_META)
 
 
-def openapi_v3_root(resources: Iterable[Resource], custom: Mapping[Key, Object | str | None] = NO_CUSTOM) -> Object:
+def build_openapi_v3_index(
+    resources: Iterable[Resource], custom: Mapping[GroupVersionKind, Object | str | None] = NO_CUSTOM
+) -> Object:
     """`/openapi/v3`: the index of documents. The hash in each URL changes with the document.
 
     ``custom`` has the schemas of custom kinds, or hashes of them.
     """
-    found: dict[str, list[Resource]] = {}
-    for each in resources:
-        found.setdefault(each.root.lstrip("/"), []).append(each)
+    by_path: dict[str, list[Resource]] = {}
+    for resource in resources:
+        by_path.setdefault(resource.root.lstrip("/"), []).append(resource)
     return {
         "paths": {
-            path: {"serverRelativeURL": f"/openapi/v3/{path}?hash={fingerprint(served, custom)}"}
-            for path, served in sorted(found.items())
+            path: {"serverRelativeURL": f"/openapi/v3/{path}?hash={compute_fingerprint(served, custom)}"}
+            for path, served in sorted(by_path.items())
         }
     }
 
 
-def fingerprint(resources: Iterable[Resource], custom: Mapping[Key, Object | str | None] = NO_CUSTOM) -> str:
+def compute_fingerprint(
+    resources: Iterable[Resource], custom: Mapping[GroupVersionKind, Object | str | None] = NO_CUSTOM
+) -> str:
     """A hash of everything that determines the document of these resources."""
-    digest = hashlib.sha256(schema().kubernetes.encode())
-    for each in sorted(resources, key=lambda each: (each.group, each.version, each.plural)):
-        digest.update(repr(each).encode())
-        digest.update(orjson.dumps(custom.get((each.group, each.version, each.kind)), option=orjson.OPT_SORT_KEYS))
+    digest = hashlib.sha256(load_schema().kubernetes.encode())
+    for resource in sorted(resources, key=lambda resource: (resource.group, resource.version, resource.plural)):
+        digest.update(repr(resource).encode())
+        digest.update(
+            orjson.dumps(custom.get((resource.group, resource.version, resource.kind)), option=orjson.OPT_SORT_KEYS)
+        )
     return digest.hexdigest()[:32].upper()
 
 
-def openapi_v3(path: str, resources: Iterable[Resource], custom: Custom = NO_CUSTOM) -> Object | None:
+def build_openapi_v3(path: str, resources: Iterable[Resource], custom: CustomSchemas = NO_CUSTOM) -> Object | None:
     """`/openapi/v3/<path>` for a path like ``apis/apps/v1`` or ``api/v1``; None if there are no resources."""
-    served = [each for each in resources if each.root == f"/{path}"]
+    served = [resource for resource in resources if resource.root == f"/{path}"]
     if not served:
         return None
-    found = group_path(f"/{path}", served[0].group, served[0].version)
-    for each in served:
-        found |= paths(each, custom=_key(each) in custom)
-    for methods in found.values():
+    path_items = build_group_version_path(f"/{path}", served[0].group, served[0].version)
+    for resource in served:
+        path_items |= build_resource_paths(resource, custom=_get_group_version_kind(resource) in custom)
+    for methods in path_items.values():
         for method, operation in methods.items():
             if method != "parameters" and not operation.get("parameters", True):
                 del operation["parameters"]  # Kubernetes leaves out empty lists
     return {
         "openapi": "3.0.0",
-        "info": _info(),
-        "paths": found,
-        "components": {"schemas": _schemas(served, custom, 3), "securitySchemes": _security()},
+        "info": _build_info(),
+        "paths": path_items,
+        "components": {"schemas": _build_schemas(served, custom, 3), "securitySchemes": _build_security_schemes()},
     }
 
 
-def openapi_v2(resources: Iterable[Resource], custom: Custom = NO_CUSTOM) -> Object:
+def build_openapi_v2(resources: Iterable[Resource], custom: CustomSchemas = NO_CUSTOM) -> Object:
     """`/openapi/v2`: all resources in one document."""
     served = list(resources)
-    found: Object = {}
-    for root, each in {each.root: each for each in served}.items():
-        found |= group_path(root, each.group, each.version)
-    for each in served:
-        found |= paths(each, custom=_key(each) in custom)
+    path_items: Object = {}
+    for root, resource in {resource.root: resource for resource in served}.items():
+        path_items |= build_group_version_path(root, resource.group, resource.version)
+    for resource in served:
+        path_items |= build_resource_paths(resource, custom=_get_group_version_kind(resource) in custom)
     return {
         "swagger": "2.0",
-        "info": _info(),
-        "paths": {path: second(found[path]) for path in sorted(found)},
-        "definitions": _schemas(served, custom, 2),
-        "securityDefinitions": _security(),
+        "info": _build_info(),
+        "paths": {path: convert_path_to_v2(path_items[path]) for path in sorted(path_items)},
+        "definitions": _build_schemas(served, custom, 2),
+        "securityDefinitions": _build_security_schemes(),
         "security": [{"BearerToken": []}],
     }
 
 
-def _key(resource: Resource) -> tuple[str, str, str]:
+def _get_group_version_kind(resource: Resource) -> tuple[str, str, str]:
     return (resource.group, resource.version, resource.kind)
 
 
-def _schemas(served: list[Resource], custom: Custom, dialect: Dialect) -> Object:
-    roots: list[Type] = [schema().named(name) for name in _META]
-    own: Object = {}
-    for each in served:
-        if _key(each) in custom:
-            own |= custom_components(each, custom[_key(each)], dialect)
+def _build_schemas(served: list[Resource], custom: CustomSchemas, dialect: Dialect) -> Object:
+    roots: list[Type] = [load_schema().get_named_type(name) for name in _META]
+    custom_schemas: Object = {}
+    for resource in served:
+        if _get_group_version_kind(resource) in custom:
+            custom_schemas |= build_custom_components(resource, custom[_get_group_version_kind(resource)], dialect)
         else:
-            roots += _types(each)
-        roots += _bodies(each)
-    found = {**components(roots, dialect), PATCH: {"type": "object"}, **own}
-    return {name: found[name] for name in sorted(found)}
+            roots += _list_resource_types(resource)
+        roots += _list_subresource_types(resource)
+    schemas = {**build_components(roots, dialect), PATCH: {"type": "object"}, **custom_schemas}
+    return {name: schemas[name] for name in sorted(schemas)}
 
 
-def _types(resource: Resource) -> list[Type]:
-    facts = schema()
+def _list_resource_types(resource: Resource) -> list[Type]:
+    api_schema = load_schema()
     kinds = [resource.kind, resource.list_kind, "WatchEvent"]
-    present = [kind for kind in kinds if facts.has_type(resource.group, resource.version, kind)]
-    return [facts.type(resource.group, resource.version, kind) for kind in present]
+    present = [kind for kind in kinds if api_schema.has_type(resource.group, resource.version, kind)]
+    return [api_schema.type(resource.group, resource.version, kind) for kind in present]
 
 
-def _bodies(resource: Resource) -> list[Type]:
+def _list_subresource_types(resource: Resource) -> list[Type]:
     """The types of subresource bodies. Connection options are left out, since they are query parameters."""
-    facts = schema()
-    kinds = [(below.group, below.version, below.kind) for below in resource.subresources.values()]
-    return [facts.type(*kind) for kind in kinds if facts.has_type(*kind) and not kind[2].endswith("Options")]
+    api_schema = load_schema()
+    kinds = [
+        (subresource.group, subresource.version, subresource.kind) for subresource in resource.subresources.values()
+    ]
+    return [api_schema.type(*kind) for kind in kinds if api_schema.has_type(*kind) and not kind[2].endswith("Options")]
 
 
-def _info() -> Object:
-    return {"title": "Kubernetes", "version": f"v{schema().kubernetes}.0"}
+def _build_info() -> Object:
+    return {"title": "Kubernetes", "version": f"v{load_schema().kubernetes}.0"}
 
 
-def _security() -> Object:
+def _build_security_schemes() -> Object:
     return {"BearerToken": {"type": "apiKey", "name": "authorization", "in": "header"}}

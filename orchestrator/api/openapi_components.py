@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final, Literal
 
 from orchestrator.api.descriptions import META_FIELDS
-from orchestrator.api.schema import Resource, Type, schema
+from orchestrator.api.schema import Resource, Type, load_schema
 from orchestrator.apimachinery.encoded import Object
 
 Dialect = Literal[2, 3]
@@ -88,173 +88,185 @@ _JUNCTORS: Final = ("allOf", "oneOf", "anyOf", "not")
 _PRESERVE: Final = "x-kubernetes-preserve-unknown-fields"
 
 
-def reference(name: str, dialect: Dialect) -> Object:
+def build_ref(name: str, dialect: Dialect) -> Object:
     return {"$ref": _PREFIXES[dialect] + name}
 
 
-def components(roots: Iterable[Type], dialect: Dialect) -> dict[str, Object]:
+def build_components(roots: Iterable[Type], dialect: Dialect) -> dict[str, Object]:
     """The schemas of all named types that are reachable from the roots, by name."""
-    made: dict[str, Object] = {}
-    waiting = list(roots)
-    while waiting:
-        type = waiting.pop()
+    schemas: dict[str, Object] = {}
+    pending = list(roots)
+    while pending:
+        type = pending.pop()
         if type.items is not None:
-            waiting.append(type.items)
-        elif _is_component(type) and type.name not in made:
-            made[type.name] = _component(schema().named(type.name), dialect)
+            pending.append(type.items)
+        elif _is_component(type) and type.name not in schemas:
+            schemas[type.name] = _build_component(load_schema().get_named_type(type.name), dialect)
             if type.kind == "object":
-                waiting += [each.type for each in type.fields.values()]
-    return {name: made[name] for name in sorted(made)}
+                pending += [field.type for field in type.fields.values()]
+    return {name: schemas[name] for name in sorted(schemas)}
 
 
-def custom_name(group: str, version: str, kind: str) -> str:
+def format_custom_schema_name(group: str, version: str, kind: str) -> str:
     """The schema name of a custom kind: ``com.example.v1.Widget`` for example.com."""
     return ".".join([*reversed(group.split(".")), version, kind])
 
 
-def custom_components(resource: Resource, given: Object | None, dialect: Dialect) -> dict[str, Object]:
-    """The schemas of a custom kind and of its list. ``given``: its openAPIV3Schema, or None."""
+def build_custom_components(resource: Resource, crd_schema: Object | None, dialect: Dialect) -> dict[str, Object]:
+    """The schemas of a custom kind and of its list. ``crd_schema``: its openAPIV3Schema, or None."""
     group, version, kind = resource.group, resource.version, resource.kind
-    name = custom_name(group, version, kind)
-    made = _custom(given, dialect)
-    made["x-kubernetes-group-version-kind"] = [{"group": group, "version": version, "kind": kind}]
-    about = f"List of {resource.plural}. More info: {CONVENTIONS}"
-    items = {"type": "array", "items": reference(name, dialect), "description": about}
+    name = format_custom_schema_name(group, version, kind)
+    kind_schema = _publish_custom_schema(crd_schema, dialect)
+    kind_schema["x-kubernetes-group-version-kind"] = [{"group": group, "version": version, "kind": kind}]
+    description = f"List of {resource.plural}. More info: {CONVENTIONS}"
+    items = {"type": "array", "items": build_ref(name, dialect), "description": description}
     standard = f"Standard list metadata. More info: {CONVENTIONS}#types-kinds"
-    metadata = _described(reference(LIST_META, dialect), standard, dialect)
-    entire = {
+    metadata = _add_description(build_ref(LIST_META, dialect), standard, dialect)
+    list_schema = {
         "type": "object",
         "description": f"{kind}List is a list of {kind}",
         "required": ["items"],
         "properties": {**TYPE_META, "metadata": metadata, "items": items},
         "x-kubernetes-group-version-kind": [{"group": group, "version": version, "kind": f"{kind}List"}],
     }
-    return {name: made, f"{name}List": entire}
+    return {name: kind_schema, f"{name}List": list_schema}
 
 
-def _described(found: Object, description: str, dialect: Dialect) -> Object:
+def _add_description(definition: Object, description: str, dialect: Dialect) -> Object:
     """Adds a description to a schema. OpenAPI 3 allows none beside ``$ref``, so a reference is put in ``allOf``."""
     return (
-        {"allOf": [found], "description": description}
-        if dialect == 3 and "$ref" in found
-        else {**found, "description": description}
+        {"allOf": [definition], "description": description}
+        if dialect == 3 and "$ref" in definition
+        else {**definition, "description": description}
     )
 
 
-def _object_meta(dialect: Dialect) -> Object:
-    return _described(
-        reference(OBJECT_META, dialect), f"Standard object's metadata. More info: {CONVENTIONS}#metadata", dialect
+def _build_object_meta_ref(dialect: Dialect) -> Object:
+    return _add_description(
+        build_ref(OBJECT_META, dialect), f"Standard object's metadata. More info: {CONVENTIONS}#metadata", dialect
     )
 
 
-def _custom(given: Object | None, dialect: Dialect) -> Object:
+def _publish_custom_schema(crd_schema: Object | None, dialect: Dialect) -> Object:
     """The published schema of a custom kind.
 
     It is a bare ``object`` if the kind has no schema, or preserves unknown fields and the document is OpenAPI 2:
     otherwise kubectl would reject undeclared fields.
     """
-    if given is None or (dialect == 2 and given.get(_PRESERVE)):
+    if crd_schema is None or (dialect == 2 and crd_schema.get(_PRESERVE)):
         return {"type": "object"}
-    made = _second(given) if dialect == 2 else dict(given)
-    made = _with_embedded(made, dialect)
-    made["properties"] = {**made.get("properties", {}), **TYPE_META, "metadata": _object_meta(dialect)}
-    return made
+    published = _convert_schema_to_v2(crd_schema) if dialect == 2 else dict(crd_schema)
+    published = _add_embedded_resource_fields(published, dialect)
+    published["properties"] = {
+        **published.get("properties", {}),
+        **TYPE_META,
+        "metadata": _build_object_meta_ref(dialect),
+    }
+    return published
 
 
-def _with_embedded(given: Object, dialect: Dialect) -> Object:
+def _add_embedded_resource_fields(source: Object, dialect: Dialect) -> Object:
     """The schema, with the type and metadata of embedded resources."""
-    made = dict(given)
-    if given.get("properties"):
-        made["properties"] = {name: _with_embedded(each, dialect) for name, each in given["properties"].items()}
+    result = dict(source)
+    if source.get("properties"):
+        result["properties"] = {
+            name: _add_embedded_resource_fields(child, dialect) for name, child in source["properties"].items()
+        }
     for key in ("items", "additionalProperties"):
-        if isinstance(given.get(key), dict):
-            made[key] = _with_embedded(given[key], dialect)
-    if given.get("x-kubernetes-embedded-resource") and not (dialect == 2 and given.get(_PRESERVE)):
-        own = {**EMBEDDED_META, "metadata": _object_meta(dialect)}
-        made["properties"] = {**made.get("properties", {}), **own}
-        required = made.get("required", [])
-        made["required"] = [*required, *(name for name in ("kind", "apiVersion") if name not in required)]
-    return made
+        if isinstance(source.get(key), dict):
+            result[key] = _add_embedded_resource_fields(source[key], dialect)
+    if source.get("x-kubernetes-embedded-resource") and not (dialect == 2 and source.get(_PRESERVE)):
+        meta_properties = {**EMBEDDED_META, "metadata": _build_object_meta_ref(dialect)}
+        result["properties"] = {**result.get("properties", {}), **meta_properties}
+        required = result.get("required", [])
+        result["required"] = [*required, *(name for name in ("kind", "apiVersion") if name not in required)]
+    return result
 
 
-def _second(given: Object) -> Object:
+def _convert_schema_to_v2(source: Object) -> Object:
     """Converts a version 3 schema to what version 2, as read by kubectl, can express."""
-    made = {key: value for key, value in given.items() if key not in (*_JUNCTORS, "nullable", "externalDocs")}
-    if given.get("nullable"):
-        made = {key: value for key, value in made.items() if key not in ("type", "items", "properties")}
-    if given.get(_PRESERVE):
-        made = {key: value for key, value in made.items() if key not in ("items", "properties")}
-    if (made.get("type") == "array" and "items" not in made) or (made.get("type") == "object" and given.get(_PRESERVE)):
-        del made["type"]
-    properties = made.get("properties", {})
-    nullable = {name for name, each in properties.items() if each.get("nullable")}
-    if nullable & set(made.get("required", ())):
-        made["required"] = [name for name in made["required"] if name not in nullable]
+    result = {key: value for key, value in source.items() if key not in (*_JUNCTORS, "nullable", "externalDocs")}
+    if source.get("nullable"):
+        result = {key: value for key, value in result.items() if key not in ("type", "items", "properties")}
+    if source.get(_PRESERVE):
+        result = {key: value for key, value in result.items() if key not in ("items", "properties")}
+    if (result.get("type") == "array" and "items" not in result) or (
+        result.get("type") == "object" and source.get(_PRESERVE)
+    ):
+        del result["type"]
+    properties = result.get("properties", {})
+    nullable = {name for name, child in properties.items() if child.get("nullable")}
+    if nullable & set(result.get("required", ())):
+        result["required"] = [name for name in result["required"] if name not in nullable]
     if properties:
-        made["properties"] = {name: _second(each) for name, each in properties.items()}
+        result["properties"] = {name: _convert_schema_to_v2(child) for name, child in properties.items()}
     for key in ("items", "additionalProperties"):
-        if isinstance(made.get(key), dict):
-            made[key] = _second(made[key])
-    return made
+        if isinstance(result.get(key), dict):
+            result[key] = _convert_schema_to_v2(result[key])
+    return result
 
 
 def _is_component(type: Type) -> bool:
     return type.kind == "object" or type.kind in _OPAQUE
 
 
-def _component(type: Type, dialect: Dialect) -> Object:
+def _build_component(type: Type, dialect: Dialect) -> Object:
     if type.kind != "object":
         return dict((_OPAQUE_3 if dialect == 3 else {}).get(type.kind, _OPAQUE[type.kind]))
-    made: Object = {"type": "object"}
+    result: Object = {"type": "object"}
     if type.fields:
-        made["properties"] = {name: _property(each.type, each.default, dialect) for name, each in type.fields.items()}
+        result["properties"] = {
+            name: _build_property(field.type, field.default, dialect) for name, field in type.fields.items()
+        }
         if type.name == OBJECT_META:
-            for name, about in META_FIELDS.items():
-                made["properties"][name] = _described(made["properties"][name], about, dialect)
+            for name, description in META_FIELDS.items():
+                result["properties"][name] = _add_description(result["properties"][name], description, dialect)
     if type.required:
-        made["required"] = [name for name in type.fields if name in type.required]
+        result["required"] = [name for name in type.fields if name in type.required]
     if type.gvks:
-        made["x-kubernetes-group-version-kind"] = [
+        result["x-kubernetes-group-version-kind"] = [
             {"group": group, "version": version, "kind": kind} for group, version, kind in type.gvks
         ]
     if type.map_type:
-        made["x-kubernetes-map-type"] = type.map_type
-    return made
+        result["x-kubernetes-map-type"] = type.map_type
+    return result
 
 
-def _property(type: Type, default: Any, dialect: Dialect) -> Object:
-    made = _value(type, dialect)
-    extensions = _extensions(type)
+def _build_property(type: Type, default: Any, dialect: Dialect) -> Object:
+    result = _build_value_schema(type, dialect)
+    extensions = _build_extensions(type)
     if default is not None:
         extensions["default"] = default
-    if "$ref" in made and extensions:
-        return {"allOf": [made], **extensions} if dialect == 3 else {**made, **extensions}
-    return {**made, **extensions}
+    if "$ref" in result and extensions:
+        return {"allOf": [result], **extensions} if dialect == 3 else {**result, **extensions}
+    return {**result, **extensions}
 
 
-def _value(type: Type, dialect: Dialect) -> Object:
+def _build_value_schema(type: Type, dialect: Dialect) -> Object:
     if _is_component(type):
-        return reference(type.name, dialect)
+        return build_ref(type.name, dialect)
     if type.items is not None:
-        inner = _value(type.items, dialect)
-        return {"type": "array", "items": inner} if type.kind == "list" else _map(inner)
+        inner = _build_value_schema(type.items, dialect)
+        return {"type": "array", "items": inner} if type.kind == "list" else _build_map_schema(inner)
     return {**_SCALARS[type.kind], **({"enum": list(type.enum)} if type.enum else {})}
 
 
-def _map(inner: Object) -> Object:
+def _build_map_schema(inner: Object) -> Object:
     return {"type": "object", "additionalProperties": inner}
 
 
-def _extensions(type: Type) -> Object:
-    made: Object = {}
+def _build_extensions(type: Type) -> Object:
+    extensions: Object = {}
     if type.list_type:
-        made["x-kubernetes-list-type"] = type.list_type
+        extensions["x-kubernetes-list-type"] = type.list_type
     if type.list_map_keys:
-        made["x-kubernetes-list-map-keys"] = list(type.list_map_keys)
-    if type.map_type and not (_is_component(type) and schema().named(type.name).map_type == type.map_type):
-        made["x-kubernetes-map-type"] = type.map_type
+        extensions["x-kubernetes-list-map-keys"] = list(type.list_map_keys)
+    if type.map_type and not (
+        _is_component(type) and load_schema().get_named_type(type.name).map_type == type.map_type
+    ):
+        extensions["x-kubernetes-map-type"] = type.map_type
     if type.merge_key:
-        made["x-kubernetes-patch-merge-key"] = type.merge_key
+        extensions["x-kubernetes-patch-merge-key"] = type.merge_key
     if type.strategies:
-        made["x-kubernetes-patch-strategy"] = ",".join(type.strategies)
-    return made
+        extensions["x-kubernetes-patch-strategy"] = ",".join(type.strategies)
+    return extensions

@@ -1,4 +1,5 @@
-"""The URL paths of a resource with their operations in OpenAPI version 3. `second` converts them to version 2."""
+"""The URL paths of a resource with their operations in OpenAPI version 3. `convert_path_to_v2` converts them to version
+2."""
 
 from __future__ import annotations
 
@@ -6,8 +7,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, Final
 
-from orchestrator.api.openapi_components import PATCH, custom_name, reference
-from orchestrator.api.schema import Resource, Subresource, schema
+from orchestrator.api.openapi_components import PATCH, build_ref, format_custom_schema_name
+from orchestrator.api.schema import Resource, Subresource, load_schema
 from orchestrator.apimachinery.encoded import Object
 
 PATCH_TYPES: Final = ("application/apply-patch+yaml", "application/json-patch+json", "application/merge-patch+json")
@@ -48,11 +49,12 @@ _DELETE: Final[dict[str, Object]] = {
 
 @dataclass(frozen=True, slots=True)
 class _Verb:
-    """A Kubernetes verb in OpenAPI. ``action``: its x-kubernetes-action; ``word``: the start of the operationId."""
+    """A Kubernetes verb in OpenAPI. ``action``: its x-kubernetes-action; ``id_prefix``: the start of the
+    operationId."""
 
     method: str
     action: str
-    word: str
+    id_prefix: str
     query: dict[str, Object]
     codes: tuple[str, ...] = ("200",)
 
@@ -69,221 +71,236 @@ _ITEM: Final = {
     "delete": _Verb("delete", "delete", "delete", _DELETE, ("200", "202")),
 }
 _CONNECT: Final = {"create": "post", "delete": "delete", "get": "get", "patch": "patch", "update": "put"}
-_WORDS: Final = {"post": "Post", "delete": "Delete", "get": "Get", "patch": "Patch", "put": "Put"}
+_METHOD_TITLES: Final = {"post": "Post", "delete": "Delete", "get": "Get", "patch": "Patch", "put": "Put"}
 
 
-def group_path(root: str, group: str, version: str) -> Object:
+def build_group_version_path(root: str, group: str, version: str) -> Object:
     """`GET /apis/<group>/<version>/`, which lists the resources."""
     operation = {
-        "tags": [_tag(group, version)],
-        "operationId": f"get{_camel(group, version)}APIResources",
-        "responses": _responses(("200",), RESOURCE_LIST, MEDIA_TYPES),
+        "tags": [_format_tag(group, version)],
+        "operationId": f"get{_format_camel_group_version(group, version)}APIResources",
+        "responses": _build_responses(("200",), RESOURCE_LIST, MEDIA_TYPES),
     }
     return {f"{root}/": {"get": operation}}
 
 
-def paths(resource: Resource, *, custom: bool) -> Object:
+def build_resource_paths(resource: Resource, *, custom: bool) -> Object:
     """All paths of a resource. ``custom``: it is a custom resource, whose types are not in the built-in schema."""
-    return dict(_Paths(resource, custom).all())
+    return dict(_PathBuilder(resource, custom).build_all())
 
 
-class _Paths:
+class _PathBuilder:
     """Builds the paths of one resource."""
 
     def __init__(self, resource: Resource, custom: bool) -> None:
         self.resource = resource
         self.custom = custom
-        space = "namespaces/{namespace}/" if resource.namespaced else ""
-        self.collection = f"{resource.root}/{space}{resource.plural}"
+        namespace_segment = "namespaces/{namespace}/" if resource.namespaced else ""
+        self.collection = f"{resource.root}/{namespace_segment}{resource.plural}"
 
-    def all(self) -> Iterator[tuple[str, Object]]:
+    def build_all(self) -> Iterator[tuple[str, Object]]:
         resource = self.resource
         verbs = [verb for verb in _COLLECTION if verb in resource.verbs]
         if verbs:
-            yield self.collection, self._path([self._collection(verb) for verb in verbs], named=False)
+            yield (
+                self.collection,
+                self._build_path_item([self._build_collection_operation(verb) for verb in verbs], named=False),
+            )
         if resource.namespaced and "list" in resource.verbs:
-            operation = self._collection("list", everywhere=True)
-            yield f"{resource.root}/{resource.plural}", {**operation, "parameters": [_query("pretty", _TEXT)]}
+            operation = self._build_collection_operation("list", all_namespaces=True)
+            yield (
+                f"{resource.root}/{resource.plural}",
+                {**operation, "parameters": [_build_query_parameter("pretty", _TEXT)]},
+            )
         verbs = [verb for verb in _ITEM if verb in resource.verbs]
         if verbs:
-            item = self._path([self._item(verb, resource) for verb in verbs], named=True)
+            item = self._build_path_item([self._build_item_operation(verb, resource) for verb in verbs], named=True)
             yield f"{self.collection}/{{name}}", item
-        for below in resource.subresources.values():
-            yield from self._subresource(below)
+        for subresource in resource.subresources.values():
+            yield from self._build_subresource_paths(subresource)
 
-    def _subresource(self, below: Subresource) -> Iterator[tuple[str, Object]]:
-        path = f"{self.collection}/{{name}}/{below.name}"
-        if below.name in CONNECTIONS:
-            operations = [self._connect(verb, below) for verb in below.verbs]
-            yield path, self._path(operations, named=True)
-            if below.name == "proxy":
-                more = [self._connect(verb, below, "WithPath") for verb in below.verbs]
+    def _build_subresource_paths(self, subresource: Subresource) -> Iterator[tuple[str, Object]]:
+        path = f"{self.collection}/{{name}}/{subresource.name}"
+        if subresource.name in CONNECTIONS:
+            operations = [self._build_connect_operation(verb, subresource) for verb in subresource.verbs]
+            yield path, self._build_path_item(operations, named=True)
+            if subresource.name == "proxy":
+                path_operations = [
+                    self._build_connect_operation(verb, subresource, "WithPath") for verb in subresource.verbs
+                ]
                 tail = {"name": "path", "in": "path", "required": True, "schema": _TEXT}
-                made = self._path(more, named=True)
-                yield f"{path}/{{path}}", {**made, "parameters": [tail, *made["parameters"]]}
+                path_item = self._build_path_item(path_operations, named=True)
+                yield f"{path}/{{path}}", {**path_item, "parameters": [tail, *path_item["parameters"]]}
             return
         operations = []
-        for verb in below.verbs:
+        for verb in subresource.verbs:
             if verb == "create":
-                operations.append(self._operation(_COLLECTION["create"], below, below.name))
+                operations.append(self._build_operation(_COLLECTION["create"], subresource, subresource.name))
             elif verb in _ITEM:
-                operations.append(self._item(verb, below, below.name))
-        yield path, self._path(operations, named=True)
+                operations.append(self._build_item_operation(verb, subresource, subresource.name))
+        yield path, self._build_path_item(operations, named=True)
 
-    def _path(self, operations: list[Object], *, named: bool) -> Object:
+    def _build_path_item(self, operations: list[Object], *, named: bool) -> Object:
         parameters = []
         if named:
             parameters.append({"name": "name", "in": "path", "required": True, "schema": _TEXT})
         if self.resource.namespaced:
             parameters.append({"name": "namespace", "in": "path", "required": True, "schema": _TEXT})
-        parameters.append(_query("pretty", _TEXT))
-        return {**{method: body for each in operations for method, body in each.items()}, "parameters": parameters}
+        parameters.append(_build_query_parameter("pretty", _TEXT))
+        return {
+            **{method: body for operation in operations for method, body in operation.items()},
+            "parameters": parameters,
+        }
 
-    def _collection(self, verb: str, *, everywhere: bool = False) -> Object:
-        return self._operation(_COLLECTION[verb], self.resource, everywhere=everywhere)
+    def _build_collection_operation(self, verb: str, *, all_namespaces: bool = False) -> Object:
+        return self._build_operation(_COLLECTION[verb], self.resource, all_namespaces=all_namespaces)
 
-    def _item(self, verb: str, of: Resource | Subresource, suffix: str = "") -> Object:
-        return self._operation(_ITEM[verb], of, suffix)
+    def _build_item_operation(self, verb: str, target: Resource | Subresource, suffix: str = "") -> Object:
+        return self._build_operation(_ITEM[verb], target, suffix)
 
-    def _operation(
-        self, verb: _Verb, of: Resource | Subresource, suffix: str = "", *, everywhere: bool = False
+    def _build_operation(
+        self, verb: _Verb, target: Resource | Subresource, suffix: str = "", *, all_namespaces: bool = False
     ) -> Object:
         resource = self.resource
-        space = "Namespaced" if resource.namespaced and not everywhere else ""
-        tail = "ForAllNamespaces" if everywhere else "".join(part.title() for part in suffix.split("/"))
-        camel = _camel(resource.group, resource.version)
-        answer = STATUS if verb.action in ("delete", "deletecollection") else self._name(of)
+        scope = "Namespaced" if resource.namespaced and not all_namespaces else ""
+        tail = "ForAllNamespaces" if all_namespaces else "".join(part.title() for part in suffix.split("/"))
+        camel = _format_camel_group_version(resource.group, resource.version)
+        response_name = STATUS if verb.action in ("delete", "deletecollection") else self._get_schema_name(target)
         types: tuple[str, ...] = MEDIA_TYPES
         if verb.action == "list":
-            answer, types = self._list_name(), (*MEDIA_TYPES, *STREAM_TYPES)
+            response_name, types = self._get_list_schema_name(), (*MEDIA_TYPES, *STREAM_TYPES)
         operation: Object = {
-            "tags": [_tag(resource.group, resource.version)],
-            "operationId": f"{verb.word}{camel}{space}{resource.kind}{tail}",
-            "parameters": [_query(name, type) for name, type in verb.query.items()],
-            "responses": _responses(verb.codes, answer, ("text/plain",) if suffix == "log" else types),
-            **_kubernetes(verb.action, of),
+            "tags": [_format_tag(resource.group, resource.version)],
+            "operationId": f"{verb.id_prefix}{camel}{scope}{resource.kind}{tail}",
+            "parameters": [_build_query_parameter(name, type) for name, type in verb.query.items()],
+            "responses": _build_responses(verb.codes, response_name, ("text/plain",) if suffix == "log" else types),
+            **_build_operation_extensions(verb.action, target),
         }
         if suffix == "log":
-            operation["parameters"] = _options("PodLogOptions")
-        if body := self._body(verb.action, of):
+            operation["parameters"] = _build_option_parameters("PodLogOptions")
+        if body := self._build_request_body(verb.action, target):
             operation["requestBody"] = body
         return {verb.method: operation}
 
-    def _body(self, action: str, of: Resource | Subresource) -> Object | None:
+    def _build_request_body(self, action: str, target: Resource | Subresource) -> Object | None:
         if action in ("post", "put"):
-            return {"content": {"*/*": {"schema": reference(self._name(of), 3)}}, "required": True}
+            return {"content": {"*/*": {"schema": build_ref(self._get_schema_name(target), 3)}}, "required": True}
         if action == "patch":
             types = PATCH_TYPES if self.custom else (*PATCH_TYPES, STRATEGIC_PATCH)
-            return {"content": {each: {"schema": reference(PATCH, 3)} for each in types}, "required": True}
+            return {"content": {media_type: {"schema": build_ref(PATCH, 3)} for media_type in types}, "required": True}
         if action in ("delete", "deletecollection"):
-            return {"content": {"*/*": {"schema": reference(DELETE_OPTIONS, 3)}}}
+            return {"content": {"*/*": {"schema": build_ref(DELETE_OPTIONS, 3)}}}
         return None
 
-    def _connect(self, verb: str, below: Subresource, suffix: str = "") -> Object:
+    def _build_connect_operation(self, verb: str, subresource: Subresource, suffix: str = "") -> Object:
         resource, method = self.resource, _CONNECT[verb]
-        space = "Namespaced" if resource.namespaced else ""
-        kind = f"{resource.kind}{below.name.title()}{suffix}"
-        camel = _camel(resource.group, resource.version)
+        scope = "Namespaced" if resource.namespaced else ""
+        kind = f"{resource.kind}{subresource.name.title()}{suffix}"
+        camel = _format_camel_group_version(resource.group, resource.version)
         operation = {
-            "tags": [_tag(resource.group, resource.version)],
-            "operationId": f"connect{camel}{_WORDS[method]}{space}{kind}",
-            "parameters": _options(below.kind),
+            "tags": [_format_tag(resource.group, resource.version)],
+            "operationId": f"connect{camel}{_METHOD_TITLES[method]}{scope}{kind}",
+            "parameters": _build_option_parameters(subresource.kind),
             "responses": {"200": {"description": "OK", "content": {"*/*": {"schema": _TEXT}}}},
-            **_kubernetes("connect", below),
+            **_build_operation_extensions("connect", subresource),
         }
         return {method: operation}
 
-    def _name(self, of: Resource | Subresource) -> str:
-        if self.custom and of.group == self.resource.group:
-            return custom_name(of.group, of.version, of.kind)
-        return schema().type(of.group, of.version, of.kind).name
+    def _get_schema_name(self, target: Resource | Subresource) -> str:
+        if self.custom and target.group == self.resource.group:
+            return format_custom_schema_name(target.group, target.version, target.kind)
+        return load_schema().type(target.group, target.version, target.kind).name
 
-    def _list_name(self) -> str:
+    def _get_list_schema_name(self) -> str:
         resource = self.resource
         if self.custom:
-            return custom_name(resource.group, resource.version, resource.list_kind)
-        return schema().type(resource.group, resource.version, resource.list_kind).name
+            return format_custom_schema_name(resource.group, resource.version, resource.list_kind)
+        return load_schema().type(resource.group, resource.version, resource.list_kind).name
 
 
-def second(item: Object) -> Object:
+def convert_path_to_v2(item: Object) -> Object:
     """Converts a path from version 3 to version 2."""
-    made: Object = {}
+    result: Object = {}
     for key, value in item.items():
-        made[key] = [_second_parameter(each) for each in value] if key == "parameters" else _second_operation(value)
-    return made
+        result[key] = (
+            [_convert_parameter_to_v2(parameter) for parameter in value]
+            if key == "parameters"
+            else _convert_operation_to_v2(value)
+        )
+    return result
 
 
-def _second_operation(operation: Object) -> Object:
-    made = {key: value for key, value in operation.items() if key not in ("requestBody", "responses", "parameters")}
-    parameters = [_second_parameter(each) for each in operation.get("parameters", ())]
-    made["consumes"] = ["*/*"]
+def _convert_operation_to_v2(operation: Object) -> Object:
+    result = {key: value for key, value in operation.items() if key not in ("requestBody", "responses", "parameters")}
+    parameters = [_convert_parameter_to_v2(parameter) for parameter in operation.get("parameters", ())]
+    result["consumes"] = ["*/*"]
     if body := operation.get("requestBody"):
         types = list(body["content"])
-        made["consumes"] = types
-        entry = {"name": "body", "in": "body", "schema": _second_schema(body["content"][types[0]]["schema"])}
+        result["consumes"] = types
+        entry = {"name": "body", "in": "body", "schema": _convert_ref_to_v2(body["content"][types[0]]["schema"])}
         parameters.insert(0, {**entry, "required": True} if body.get("required") else entry)
-    made["parameters"] = parameters
+    result["parameters"] = parameters
     produces: dict[str, None] = {}
-    made["responses"] = {}
-    for code, answer in operation["responses"].items():
-        content = answer.get("content", {})
+    result["responses"] = {}
+    for code, response in operation["responses"].items():
+        content = response.get("content", {})
         produces.update(dict.fromkeys(content))
-        entry = {"description": answer["description"]}
+        entry = {"description": response["description"]}
         for first in list(content.values())[:1]:
-            entry["schema"] = _second_schema(first["schema"])
-        made["responses"][code] = entry
-    made["produces"] = list(produces)
-    return made
+            entry["schema"] = _convert_ref_to_v2(first["schema"])
+        result["responses"][code] = entry
+    result["produces"] = list(produces)
+    return result
 
 
-def _second_parameter(parameter: Object) -> Object:
+def _convert_parameter_to_v2(parameter: Object) -> Object:
     rest = {key: value for key, value in parameter.items() if key != "schema"}
     return {**rest, **parameter["schema"], "uniqueItems": True}
 
 
-def _second_schema(given: Object) -> Object:
-    if "$ref" in given:
-        return reference(given["$ref"].rpartition("/")[2], 2)
-    return given
+def _convert_ref_to_v2(definition: Object) -> Object:
+    if "$ref" in definition:
+        return build_ref(definition["$ref"].rpartition("/")[2], 2)
+    return definition
 
 
-def _responses(codes: tuple[str, ...], name: str, types: tuple[str, ...]) -> Object:
-    answer: Any = _TEXT if types == ("text/plain",) else reference(name, 3)
-    words = {"200": "OK", "201": "Created", "202": "Accepted"}
-    content = {each: {"schema": answer} for each in types}
-    made: Object = {code: {"description": words[code], "content": content} for code in codes}
-    return {**made, "401": {"description": "Unauthorized"}}
+def _build_responses(codes: tuple[str, ...], name: str, types: tuple[str, ...]) -> Object:
+    body_schema: Any = _TEXT if types == ("text/plain",) else build_ref(name, 3)
+    descriptions = {"200": "OK", "201": "Created", "202": "Accepted"}
+    content = {media_type: {"schema": body_schema} for media_type in types}
+    responses: Object = {code: {"description": descriptions[code], "content": content} for code in codes}
+    return {**responses, "401": {"description": "Unauthorized"}}
 
 
-def _kubernetes(action: str, of: Resource | Subresource) -> Object:
-    kind = {"group": of.group, "version": of.version, "kind": of.kind}
+def _build_operation_extensions(action: str, target: Resource | Subresource) -> Object:
+    kind = {"group": target.group, "version": target.version, "kind": target.kind}
     return {"x-kubernetes-action": action, "x-kubernetes-group-version-kind": kind}
 
 
-def _options(kind: str) -> list[Object]:
+def _build_option_parameters(kind: str) -> list[Object]:
     """The fields of an options kind, such as PodLogOptions, as query parameters."""
     types = {"boolean": _FLAG, "int64": _NUMBER, "int32": _NUMBER}
-    fields = schema().type("", "v1", kind).fields.values()
+    fields = load_schema().type("", "v1", kind).fields.values()
     return [
-        _query(each.name, types.get(each.type.kind, _TEXT))
-        for each in fields
-        if each.name not in ("kind", "apiVersion")
+        _build_query_parameter(field.name, types.get(field.type.kind, _TEXT))
+        for field in fields
+        if field.name not in ("kind", "apiVersion")
     ]
 
 
-def _query(name: str, type: Object) -> Object:
+def _build_query_parameter(name: str, type: Object) -> Object:
     return {"name": name, "in": "query", "schema": type}
 
 
-def _tag(group: str, version: str) -> str:
-    return f"{_short(group)}_{version}"
+def _format_tag(group: str, version: str) -> str:
+    return f"{_shorten_group(group)}_{version}"
 
 
-def _camel(group: str, version: str) -> str:
-    return "".join(part.title() for part in _short(group).split(".")) + version.title()
+def _format_camel_group_version(group: str, version: str) -> str:
+    return "".join(part.title() for part in _shorten_group(group).split(".")) + version.title()
 
 
-def _short(group: str) -> str:
+def _shorten_group(group: str) -> str:
     """The group's name in tags: ``core``, ``rbacAuthorization``."""
     first, *rest = (group or "core").removesuffix(".k8s.io").split(".")
     return first + "".join(part.title() for part in rest)

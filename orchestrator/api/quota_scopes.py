@@ -9,8 +9,11 @@ from orchestrator.apimachinery.encoded import Object
 BEST_EFFORT_WITHOUT = ("cpu", "memory")
 
 
-def in_scope(quota: Object, kind: str, spec: Object, status: Object) -> bool:
-    """``quota`` is the quota's spec; ``kind``, ``spec`` and ``status`` are those of the object."""
+def is_in_quota_scope(quota: Object, kind: str, spec: Object, status: Object) -> bool:
+    """Whether the scopes of a quota include an object.
+
+    ``quota`` is the quota's spec; ``kind``, ``spec`` and ``status`` are those of the object.
+    """
     terms = list((quota.get("scopeSelector") or {}).get("matchExpressions") or ())
     terms += [{"scopeName": scope, "operator": "Exists"} for scope in quota.get("scopes") or ()]
     if kind == "Pod":
@@ -31,24 +34,29 @@ def _includes_pod(term: Object, spec: Object) -> bool:
         case "NotBestEffort":
             return not _is_best_effort(spec)
         case "PriorityClass":
-            return _selects(term, {spec["priorityClassName"]} if spec.get("priorityClassName") else set())
+            return _term_matches_names(term, {spec["priorityClassName"]} if spec.get("priorityClassName") else set())
         case "CrossNamespacePodAffinity":
-            return any(one.get("namespaces") or one.get("namespaceSelector") is not None for one in _affinity(spec))
+            return any(
+                affinity_term.get("namespaces") or affinity_term.get("namespaceSelector") is not None
+                for affinity_term in _iter_pod_affinity_terms(spec)
+            )
     return False
 
 
 def _includes_claim(term: Object, spec: Object, status: Object) -> bool:
-    return term["scopeName"] == "VolumeAttributesClass" and _selects(term, attributes_classes(spec, status))
+    return term["scopeName"] == "VolumeAttributesClass" and _term_matches_names(
+        term, collect_attributes_classes(spec, status)
+    )
 
 
-def attributes_classes(spec: Object, status: Object) -> set[str]:
+def collect_attributes_classes(spec: Object, status: Object) -> set[str]:
     """The VolumeAttributesClasses of a claim: the wanted one, the current one, and the one it is changed to."""
     changing = (status.get("modifyVolumeStatus") or {}).get("targetVolumeAttributesClassName")
     names = (spec.get("volumeAttributesClassName"), status.get("currentVolumeAttributesClassName"), changing)
     return {name for name in names if name}
 
 
-def _selects(term: Object, names: Collection[str]) -> bool:
+def _term_matches_names(term: Object, names: Collection[str]) -> bool:
     values = term.get("values") or ()
     match term["operator"]:
         case "In":
@@ -60,7 +68,7 @@ def _selects(term: Object, names: Collection[str]) -> bool:
     return bool(names)
 
 
-def _affinity(spec: Object) -> Iterator[Object]:
+def _iter_pod_affinity_terms(spec: Object) -> Iterator[Object]:
     affinity = spec.get("affinity") or {}
     for kind in ("podAffinity", "podAntiAffinity"):
         terms = affinity.get(kind) or {}
@@ -70,6 +78,10 @@ def _affinity(spec: Object) -> Iterator[Object]:
 
 
 def _is_best_effort(spec: Object) -> bool:
-    every = [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]
-    parts = [(one.get("resources") or {}).get(part) or {} for one in every for part in ("requests", "limits")]
+    containers = [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]
+    parts = [
+        (container.get("resources") or {}).get(part) or {}
+        for container in containers
+        for part in ("requests", "limits")
+    ]
     return not any(name in part for part in parts for name in BEST_EFFORT_WITHOUT)

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.api.cells import age_of, columns, name_of
+from orchestrator.api.cells import format_object_age, name_of, parse_columns
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, not_supported, required
-from orchestrator.apimachinery.names import dns_subdomain, path_segment
+from orchestrator.apimachinery.names import check_dns_subdomain, check_path_segment
 from orchestrator.apimachinery.selectors import validate_label_selector
 
 GROUP = "rbac.authorization.k8s.io"
 
 
-def _default_binding(obj: Object) -> None:
+def _set_binding_defaults(obj: Object) -> None:
     reference = obj.setdefault("roleRef", {})
     if not reference.get("apiGroup"):
         reference["apiGroup"] = GROUP
@@ -23,17 +23,17 @@ def _default_binding(obj: Object) -> None:
             subject["apiGroup"] = GROUP
 
 
-def _check_rules(obj: Object) -> list[FieldError]:
+def _validate_role(obj: Object) -> list[FieldError]:
     errors: list[FieldError] = []
     for position, rule in enumerate(obj.get("rules") or ()):
-        _check_rule(rule, Path("rules").index(position), obj["kind"] == "Role", errors)
+        _validate_policy_rule(rule, Path("rules").index(position), obj["kind"] == "Role", errors)
     for position, selector in enumerate((obj.get("aggregationRule") or {}).get("clusterRoleSelectors") or ()):
         path = Path("aggregationRule", "clusterRoleSelectors").index(position)
         errors.extend(validate_label_selector(selector, path))
     return errors
 
 
-def _check_aggregation(new: Object, old: Object | None = None) -> list[FieldError]:
+def _validate_aggregation_rule(new: Object, old: Object | None = None) -> list[FieldError]:
     """An aggregation rule needs a selector, unless it is already stored without one."""
     rule = new.get("aggregationRule")
     if rule is None or rule.get("clusterRoleSelectors") or (old is not None and rule == old.get("aggregationRule")):
@@ -42,7 +42,7 @@ def _check_aggregation(new: Object, old: Object | None = None) -> list[FieldErro
     return [required(Path("aggregationRule", "clusterRoleSelectors"), text)]
 
 
-def _check_rule(rule: Object, path: Path, namespaced: bool, errors: list[FieldError]) -> None:
+def _validate_policy_rule(rule: Object, path: Path, namespaced: bool, errors: list[FieldError]) -> None:
     if not rule.get("verbs"):
         errors.append(required(path.child("verbs")))
     urls = rule.get("nonResourceURLs")
@@ -62,7 +62,7 @@ def _check_rule(rule: Object, path: Path, namespaced: bool, errors: list[FieldEr
         errors.append(required(path.child("resources"), text))
 
 
-def _check_binding(obj: Object) -> list[FieldError]:
+def _validate_binding(obj: Object) -> list[FieldError]:
     reference = obj.get("roleRef") or {}
     path = Path("roleRef")
     kinds = ("Role", "ClusterRole") if obj["kind"] == "RoleBinding" else ("ClusterRole",)
@@ -75,20 +75,20 @@ def _check_binding(obj: Object) -> list[FieldError]:
     if not name:
         errors.append(required(path.child("name")))
     else:
-        errors.extend(invalid(path.child("name"), name, text) for text in path_segment(name))
+        errors.extend(invalid(path.child("name"), name, text) for text in check_path_segment(name))
     namespaced = obj["kind"] == "RoleBinding"
     for position, subject in enumerate(obj.get("subjects") or ()):
-        _check_subject(subject, Path("subjects").index(position), namespaced, errors)
+        _validate_subject(subject, Path("subjects").index(position), namespaced, errors)
     return errors
 
 
-def _check_subject(subject: Object, path: Path, namespaced: bool, errors: list[FieldError]) -> None:
+def _validate_subject(subject: Object, path: Path, namespaced: bool, errors: list[FieldError]) -> None:
     kind, name, group = subject.get("kind") or "", subject.get("name"), subject.get("apiGroup") or ""
     if not name:
         errors.append(required(path.child("name")))
     if kind == "ServiceAccount":
         if name:
-            errors.extend(invalid(path.child("name"), name, text) for text in dns_subdomain(name))
+            errors.extend(invalid(path.child("name"), name, text) for text in check_dns_subdomain(name))
         if group:
             errors.append(not_supported(path.child("apiGroup"), group, ("",)))
         if not namespaced and not subject.get("namespace"):
@@ -100,15 +100,15 @@ def _check_subject(subject: Object, path: Path, namespaced: bool, errors: list[F
         errors.append(not_supported(path.child("kind"), kind, ("ServiceAccount", "User", "Group")))
 
 
-def _check_binding_update(new: Object, old: Object) -> list[FieldError]:
+def _validate_binding_update(new: Object, old: Object) -> list[FieldError]:
     if new.get("roleRef") == old.get("roleRef"):
         return []
     reference = new.get("roleRef") or {}
-    shown = {name: reference.get(name[0].lower() + name[1:], "") for name in ("Kind", "Name")}
-    return [invalid("roleRef", {"APIGroup": reference.get("apiGroup", ""), **shown}, "field is immutable")]
+    reported_fields = {name: reference.get(name[0].lower() + name[1:], "") for name in ("Kind", "Name")}
+    return [invalid("roleRef", {"APIGroup": reference.get("apiGroup", ""), **reported_fields}, "field is immutable")]
 
 
-def _binding_row(obj: Object, now: float) -> list[Any]:
+def _build_binding_row(obj: Object, now: float) -> list[Any]:
     reference, subjects = obj.get("roleRef") or {}, obj.get("subjects") or ()
     names: dict[str, list[str]] = {"User": [], "Group": [], "ServiceAccount": []}
     for subject in subjects:
@@ -117,47 +117,47 @@ def _binding_row(obj: Object, now: float) -> list[Any]:
             text = f"{subject.get('namespace', '')}/{text}"
         names.setdefault(subject.get("kind", ""), []).append(text)
     role = f"{reference.get('kind', '')}/{reference.get('name', '')}"
-    words = (", ".join(names[kind]) for kind in ("User", "Group", "ServiceAccount"))
-    return [name_of(obj), role, age_of(obj, now), *words]
+    subject_cells = (", ".join(names[kind]) for kind in ("User", "Group", "ServiceAccount"))
+    return [name_of(obj), role, format_object_age(obj, now), *subject_cells]
 
 
-def _role(kind: str, namespaced: bool) -> Rules:
+def _build_role_rules(kind: str, namespaced: bool) -> Rules:
     return Rules(
         group=GROUP,
         kind=kind,
         namespaced=namespaced,
-        name_rule=path_segment,
+        name_rule=check_path_segment,
         create_on_update=True,
-        default=_default_role,
-        check=_check_rules,
-        check_new=_check_aggregation,
-        check_update=_check_aggregation,
+        default=_set_role_defaults,
+        check=_validate_role,
+        check_new=_validate_aggregation_rule,
+        check_update=_validate_aggregation_rule,
     )
 
 
-def _default_role(obj: Object) -> None:
+def _set_role_defaults(obj: Object) -> None:
     """A role without rules is written with ``rules: null``."""
     obj.setdefault("rules", None)
 
 
-def _binding(kind: str, namespaced: bool) -> Rules:
+def _build_binding_rules(kind: str, namespaced: bool) -> Rules:
     return Rules(
         group=GROUP,
         kind=kind,
         namespaced=namespaced,
-        name_rule=path_segment,
+        name_rule=check_path_segment,
         create_on_update=True,
-        default=_default_binding,
-        check=_check_binding,
-        check_update=_check_binding_update,
-        columns=columns("Name", "Role", "Age", "Users*", "Groups*", "ServiceAccounts*"),
-        row=_binding_row,
+        default=_set_binding_defaults,
+        check=_validate_binding,
+        check_update=_validate_binding_update,
+        columns=parse_columns("Name", "Role", "Age", "Users*", "Groups*", "ServiceAccounts*"),
+        row=_build_binding_row,
     )
 
 
 RULES = (
-    _role("Role", True),
-    _role("ClusterRole", False),
-    _binding("RoleBinding", True),
-    _binding("ClusterRoleBinding", False),
+    _build_role_rules("Role", True),
+    _build_role_rules("ClusterRole", False),
+    _build_binding_rules("RoleBinding", True),
+    _build_binding_rules("ClusterRoleBinding", False),
 )

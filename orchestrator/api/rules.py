@@ -26,11 +26,11 @@ from orchestrator.api import (
     storage,
     storagemigration,
 )
-from orchestrator.api.schema import schema
+from orchestrator.api.schema import load_schema
 from orchestrator.api.strategy import Rules, spec_changed
-from orchestrator.api.zeros import zero_status
+from orchestrator.api.zeros import build_zero_status
 
-__all__ = ["Rules", "generic", "rules"]
+__all__ = ["Rules", "build_generic_rules", "find_rules"]
 
 _MODULES = (
     core,
@@ -54,31 +54,35 @@ _MODULES = (
     resource,
     storagemigration,
 )
-_BY_KIND: dict[tuple[str, str], Rules] = {(each.group, each.kind): each for module in _MODULES for each in module.RULES}
+_BY_KIND: dict[tuple[str, str], Rules] = {
+    (kind_rules.group, kind_rules.kind): kind_rules for module in _MODULES for kind_rules in module.RULES
+}
 
 
 @cache
-def rules(group: str, kind: str) -> Rules:
+def find_rules(group: str, kind: str) -> Rules:
     """The rules of a built-in kind, or generic ones if no module has any."""
-    known = _BY_KIND.get((group, kind))
-    if known is not None:
-        return known
-    for each in schema().resources:
-        if (each.group, each.kind) == (group, kind):
-            return generic(group, kind, namespaced=each.namespaced, has_status="status" in each.subresources)
-    return generic(group, kind)
+    registered = _BY_KIND.get((group, kind))
+    if registered is not None:
+        return registered
+    for served in load_schema().resources:
+        if (served.group, served.kind) == (group, kind):
+            return build_generic_rules(
+                group, kind, namespaced=served.namespaced, has_status="status" in served.subresources
+            )
+    return build_generic_rules(group, kind)
 
 
-def generic(
-    group: str, kind: str, *, namespaced: bool = True, has_status: bool = False, counted: bool = False
+def build_generic_rules(
+    group: str, kind: str, *, namespaced: bool = True, has_status: bool = False, has_generation: bool = False
 ) -> Rules:
     """Rules for a kind about which nothing else is known: only metadata is validated, and only the status subresource
-    changes the status. ``counted``: a change of the spec increments the generation, as for custom resources."""
+    changes the status. ``has_generation``: a change of the spec increments the generation, as for custom resources."""
     return Rules(
         group=group,
         kind=kind,
         namespaced=namespaced,
         has_status=has_status,
-        initial_status=zero_status,
-        counts=spec_changed if counted else None,
+        initial_status=build_zero_status,
+        bumps_generation=spec_changed if has_generation else None,
     )

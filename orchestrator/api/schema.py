@@ -1,7 +1,9 @@
-"""The schema of the Kubernetes API: resources, and types with all facts for validating, merging and encoding objects.
+"""The schema of the Kubernetes API: resources, and types with all information for validating, merging and encoding
+objects.
 
-`schema()` reads `generated/schema.msgpack.gz` once. Each type is decoded at its first use. `openapi_types.from_openapi`
-makes the types of custom resources in the same form, so that they are checked and merged by the same code.
+`load_schema()` reads `generated/schema.msgpack.gz` once. Each type is decoded at its first use.
+`build_type_from_openapi` makes the types of custom resources in the same form, so that they are checked and merged by
+the same code.
 """
 
 from __future__ import annotations
@@ -40,8 +42,8 @@ Kind = Literal[
 """The JSON form of a value. ``raw`` is an object of any kind, ``fields`` the field set in a managedFields entry,
 ``json`` and ``any`` any value. ``schema_or_*`` are alternatives inside the schema of a CustomResourceDefinition."""
 
-Test = Callable[[Any], bool]
-"""Whether a value matches a type. Compiled by `check`."""
+ConformanceTest = Callable[[Any], bool]
+"""Whether a value matches a type. Compiled by `conformance`."""
 
 POINTER: Final = 1
 OMIT_EMPTY: Final = 2
@@ -79,7 +81,7 @@ class Type:
         "merge_key",
         "name",
         "nullable",
-        "own",
+        "own_fields",
         "preserve_unknown",
         "required",
         "strategies",
@@ -93,7 +95,7 @@ class Type:
         """The OpenAPI name (``io.k8s.api.core.v1.Pod``); empty for unnamed types."""
         self.fields: dict[str, Field] = {}
         """The fields of an object by JSON name, in the order of the Go source. Embedded structs are flattened."""
-        self.own: tuple[Field, ...] = ()
+        self.own_fields: tuple[Field, ...] = ()
         """The fields without those of embedded structs: the fields of the protobuf message."""
         self.inlined: tuple[Field, ...] = ()
         """Embedded structs. They are flattened in JSON, but not in protobuf."""
@@ -118,18 +120,18 @@ class Type:
         """A whole object with apiVersion, kind and metadata inside a custom resource."""
         self.structural = False
         """The type belongs to a custom resource: schema validation, not decoding, reports values of the wrong type."""
-        self.conforms: Test | None = None
-        """The compiled test of `check`, made at its first use."""
+        self.conforms: ConformanceTest | None = None
+        """The compiled test of `conformance`, made at its first use."""
         self.wrapped = False
         """A list that is a message of its own in protobuf."""
 
     @property
-    def go(self) -> str:
+    def go_name(self) -> str:
         """The Go type, as in decoding errors: ``int32``, ``[]v1.Container``, ``v1.PodSpec``."""
         if self.name:
             return ".".join(self.name.split(".")[-2:])
         if self.items is not None:
-            return ("[]" if self.kind == "list" else "map[string]") + self.items.go
+            return ("[]" if self.kind == "list" else "map[string]") + self.items.go_name
         return SCALARS.get(self.kind, "interface {}")
 
     @property
@@ -145,7 +147,7 @@ class Type:
         return other
 
     def __repr__(self) -> str:
-        return f"Type({self.kind}, {self.go})"
+        return f"Type({self.kind}, {self.go_name})"
 
 
 class Field:
@@ -179,7 +181,7 @@ class Field:
     def type(self) -> Type:
         if self._type is None:
             assert self._schema is not None
-            self._type = self._schema.shaped(self._shape, self._markers)
+            self._type = self._schema.parse_shape(self._shape, self._markers)
         return self._type
 
     @property
@@ -260,7 +262,7 @@ class Resource:
         return f"/apis/{self.group}/{self.version}" if self.group else f"/api/{self.version}"
 
 
-MEASURED: Final = (
+METRICS_RESOURCES: Final = (
     Resource("metrics.k8s.io", "v1beta1", "NodeMetrics", "nodes", "", False, verbs=("get", "list")),
     Resource("metrics.k8s.io", "v1beta1", "PodMetrics", "pods", "", True, verbs=("get", "list")),
 )
@@ -272,12 +274,12 @@ class Schema:
 
     def __init__(self, document: Mapping[str, Any]) -> None:
         self.kubernetes: str = document["kubernetes"]
-        self.resources: tuple[Resource, ...] = tuple(_resource(facts) for facts in document["resources"])
-        self._facts: Mapping[str, bytes] = document["types"]
+        self.resources: tuple[Resource, ...] = tuple(_decode_resource(record) for record in document["resources"])
+        self._encoded_types: Mapping[str, bytes] = document["types"]
         self._kinds = {(group, version, kind): name for group, version, kind, name in document["kinds"]}
-        self.served: tuple[Resource, ...] = (*self.resources, *MEASURED)
-        self._by_plural = {(each.group, each.version, each.plural): each for each in self.served}
-        self._by_kind = {(each.group, each.version, each.kind): each for each in self.resources}
+        self.served: tuple[Resource, ...] = (*self.resources, *METRICS_RESOURCES)
+        self._by_plural = {(resource.group, resource.version, resource.plural): resource for resource in self.served}
+        self._by_kind = {(resource.group, resource.version, resource.kind): resource for resource in self.resources}
         self._types: dict[str, Type] = {}
         self._scalars: dict[str, Type] = {}
 
@@ -299,37 +301,37 @@ class Schema:
         name = self._kinds.get((group, version, kind))
         if name is None:
             raise KeyError(f'no kind "{kind}" in "{group}/{version}" of Kubernetes {self.kubernetes}')
-        return self.named(name)
+        return self.get_named_type(name)
 
-    def named(self, name: str) -> Type:
+    def get_named_type(self, name: str) -> Type:
         """The type with this OpenAPI name. Raises KeyError if there is none."""
-        known = self._types.get(name)
-        if known is None:
-            kind, content, enum, gvks, map_type = msgspec.msgpack.decode(self._facts[name])
+        resolved = self._types.get(name)
+        if resolved is None:
+            kind, content, enum, gvks, map_type = msgspec.msgpack.decode(self._encoded_types[name])
             if kind in ("alias", "wrapped"):
-                known = self.shaped(content).copy()
-                known.name, known.wrapped = name, kind == "wrapped"
+                resolved = self.parse_shape(content).copy()
+                resolved.name, resolved.wrapped = name, kind == "wrapped"
             else:
-                known = Type(kind, name)
-                self._add_fields(known, content)
-            known.enum = tuple(enum)
-            known.gvks = tuple((group, version, kind) for group, version, kind in gvks)
-            known.map_type = map_type
-            self._types[name] = known
-        return known
+                resolved = Type(kind, name)
+                self._add_fields(resolved, content)
+            resolved.enum = tuple(enum)
+            resolved.gvks = tuple((group, version, kind) for group, version, kind in gvks)
+            resolved.map_type = map_type
+            self._types[name] = resolved
+        return resolved
 
-    def shaped(self, shape: str, markers: Mapping[str, Any] | None = None) -> Type:
+    def parse_shape(self, shape: str, markers: Mapping[str, Any] | None = None) -> Type:
         """The type for a compact notation: ``[]`` is a list of, ``{}`` a map of, ``@`` the type with this name."""
         if shape.startswith(("[]", "{}")):
-            made = Type("list" if shape[0] == "[" else "map")
-            made.items = self.shaped(shape[2:])
+            parsed = Type("list" if shape[0] == "[" else "map")
+            parsed.items = self.parse_shape(shape[2:])
         elif shape.startswith("@"):
-            made = self.named(shape[1:])
+            parsed = self.get_named_type(shape[1:])
         else:
-            made = self._scalar(shape)
-        return _marked(made, markers) if markers else made
+            parsed = self._get_scalar_type(shape)
+        return _apply_markers(parsed, markers) if markers else parsed
 
-    def _scalar(self, kind: Any) -> Type:
+    def _get_scalar_type(self, kind: Any) -> Type:
         if kind not in self._scalars:
             self._scalars[kind] = Type(kind)
         return self._scalars[kind]
@@ -337,33 +339,33 @@ class Schema:
     def _add_fields(self, owner: Type, content: list[list[Any]]) -> None:
         inlined: list[Field] = []
         own: list[Field] = []
-        for facts in content:
-            made = Field(*facts, schema=self)
-            if made.flags & INLINE:
-                owner.fields.update(made.type.fields)
-                if made.number:
-                    inlined.append(made)
+        for record in content:
+            member = Field(*record, schema=self)
+            if member.flags & INLINE:
+                owner.fields.update(member.type.fields)
+                if member.number:
+                    inlined.append(member)
             else:
-                owner.fields[made.name] = made
-                own.append(made)
-        owner.own = tuple(own)
+                owner.fields[member.name] = member
+                own.append(member)
+        owner.own_fields = tuple(own)
         owner.inlined = tuple(inlined)
-        owner.required = frozenset(name for name, made in owner.fields.items() if made.required)
+        owner.required = frozenset(name for name, member in owner.fields.items() if member.required)
 
 
-def _marked(plain: Type, markers: Mapping[str, Any]) -> Type:
-    made = plain.copy()
-    made.list_type = markers.get("list", plain.list_type)
-    made.list_map_keys = tuple(markers.get("keys", plain.list_map_keys))
-    made.map_type = markers.get("map", plain.map_type)
-    made.merge_key = markers.get("merge", plain.merge_key)
+def _apply_markers(plain: Type, markers: Mapping[str, Any]) -> Type:
+    marked = plain.copy()
+    marked.list_type = markers.get("list", plain.list_type)
+    marked.list_map_keys = tuple(markers.get("keys", plain.list_map_keys))
+    marked.map_type = markers.get("map", plain.map_type)
+    marked.merge_key = markers.get("merge", plain.merge_key)
     strategy = markers.get("strategy", "")
-    made.strategies = tuple(strategy.split(",")) if strategy else plain.strategies
-    return made
+    marked.strategies = tuple(strategy.split(",")) if strategy else plain.strategies
+    return marked
 
 
-def _resource(facts: list[Any]) -> Resource:
-    group, version, kind, plural, singular, namespaced, short_names, categories, verbs, subresources = facts
+def _decode_resource(record: list[Any]) -> Resource:
+    group, version, kind, plural, singular, namespaced, short_names, categories, verbs, subresources = record
     return Resource(
         group,
         version,
@@ -375,13 +377,14 @@ def _resource(facts: list[Any]) -> Resource:
         categories=tuple(categories),
         verbs=tuple(verbs),
         subresources={
-            name: Subresource(name, tuple(below), *gvk) for name, (below, *gvk) in sorted(subresources.items())
+            name: Subresource(name, tuple(subresource_verbs), *gvk)
+            for name, (subresource_verbs, *gvk) in sorted(subresources.items())
         },
     )
 
 
 @cache
-def schema() -> Schema:
+def load_schema() -> Schema:
     """The built-in API. It is read once and shared."""
     packed = (files(__package__) / "generated" / "schema.msgpack.gz").read_bytes()
     return Schema(msgspec.msgpack.decode(gzip.decompress(packed)))

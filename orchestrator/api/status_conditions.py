@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, duplicate, invalid, not_supported, required, too_long
-from orchestrator.apimachinery.names import label_key
+from orchestrator.apimachinery.names import check_label_key
 
 MAX_REASON_BYTES = 1024
 MAX_MESSAGE_BYTES = 32 * 1024
@@ -20,11 +20,11 @@ _NO_REASON = (
 )
 
 
-def check_conditions(new: Object, old: Object) -> list[FieldError]:
+def validate_conditions(new: Object, old: Object) -> list[FieldError]:
     """The errors in the conditions of ``new``. Those that ``old`` has too may stay: earlier releases stored any."""
-    after, before = ((each.get("status") or {}).get("conditions") or [] for each in (new, old))
-    types = [each.get("type") or "" for each in after]
-    stored_types = [each.get("type") or "" for each in before]
+    after, before = ((obj.get("status") or {}).get("conditions") or [] for obj in (new, old))
+    types = [entry.get("type") or "" for entry in after]
+    stored_types = [entry.get("type") or "" for entry in before]
     errors: list[FieldError] = []
     seen: set[str] = set()
     for position, (type, condition) in enumerate(zip(types, after, strict=True)):
@@ -33,16 +33,16 @@ def check_conditions(new: Object, old: Object) -> list[FieldError]:
             errors.append(duplicate(path, type))
         seen.add(type)
         if condition not in before:
-            errors.extend(_check_condition(condition, path))
+            errors.extend(_validate_condition(condition, path))
     return errors
 
 
-def _check_condition(condition: Object, path: Path) -> Iterator[FieldError]:
+def _validate_condition(condition: Object, path: Path) -> Iterator[FieldError]:
     type, status, reason = (condition.get(key) or "" for key in ("type", "status", "reason"))
     if not type:
         yield required(path.child("type"), "is required")
     else:
-        yield from (invalid(path.child("type"), type, text) for text in label_key(type))
+        yield from (invalid(path.child("type"), type, text) for text in check_label_key(type))
     if not status:
         yield required(path.child("status"))
     elif status not in _STATUSES:

@@ -4,27 +4,27 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.api.cells import UNSET, age_of, columns, name_of
-from orchestrator.api.core.claim_validation import check_modes
-from orchestrator.api.core.persistent_sources import source_errors
-from orchestrator.api.kind_warnings import OLD_NODE_LABELS, UpdateWarningRules, old_label_keys
-from orchestrator.api.strategy import Rules, filled, nothing, setdefault, spec_changed
+from orchestrator.api.cells import UNSET, format_object_age, name_of, parse_columns
+from orchestrator.api.core.claim_validation import validate_access_modes
+from orchestrator.api.core.persistent_sources import validate_volume_source
+from orchestrator.api.kind_warnings import DEPRECATED_NODE_LABELS, UpdateWarningRules, warn_deprecated_label_keys
+from orchestrator.api.strategy import Rules, no_op, setdefault, spec_changed, with_zero_values
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     IMMUTABLE,
     FieldError,
     Path,
     duplicate,
-    fixed,
     forbidden,
-    immutable,
     invalid,
     not_supported,
     required,
     too_long,
+    validate_immutable,
+    validate_immutable_without_value,
 )
-from orchestrator.apimachinery.names import dns_subdomain, label_key
-from orchestrator.apimachinery.quantity import compare
+from orchestrator.apimachinery.names import check_dns_subdomain, check_label_key
+from orchestrator.apimachinery.quantity import compare_quantities
 from orchestrator.apimachinery.selectors import validate_label_selector
 from orchestrator.apimachinery.tables import Column
 
@@ -46,83 +46,90 @@ MAX_MESSAGE_BYTES = 1024
 MIN_TOKEN_SECONDS = 600
 MAX_TOKEN_SECONDS = 2**32
 _SPEC = Path("spec")
-_OF_BINDING = ("claimRef", "capacity", "nodeAffinity", "storageClassName")
-_BINDING = ("Immediate", "WaitForFirstConsumer")
+_BINDING_FIELDS = ("claimRef", "capacity", "nodeAffinity", "storageClassName")
+_BINDING_MODES = ("Immediate", "WaitForFirstConsumer")
 
 
-def _default_class(obj: Object) -> None:
+def _set_storage_class_defaults(obj: Object) -> None:
     setdefault(obj, "reclaimPolicy", "Delete")
     setdefault(obj, "volumeBindingMode", "Immediate")
 
 
-def _check_class(obj: Object) -> list[FieldError]:
+def _validate_storage_class(obj: Object) -> list[FieldError]:
     provisioner = obj.get("provisioner") or ""
     errors = [] if provisioner else [required("provisioner")]
     if provisioner:
-        errors.extend(invalid("provisioner", provisioner.lower(), text) for text in label_key(provisioner.lower()))
-    errors.extend(_check_parameters(obj))
+        errors.extend(
+            invalid("provisioner", provisioner.lower(), text) for text in check_label_key(provisioner.lower())
+        )
+    errors.extend(_validate_parameters(obj))
     if obj.get("reclaimPolicy") not in ("", *_RECLAIM):
         errors.append(not_supported("reclaimPolicy", obj.get("reclaimPolicy"), _RECLAIM))
-    if obj.get("volumeBindingMode") not in _BINDING:
-        errors.append(not_supported("volumeBindingMode", obj.get("volumeBindingMode"), _BINDING))
-    errors.extend(_check_topologies(obj.get("allowedTopologies") or []))
+    if obj.get("volumeBindingMode") not in _BINDING_MODES:
+        errors.append(not_supported("volumeBindingMode", obj.get("volumeBindingMode"), _BINDING_MODES))
+    errors.extend(_validate_allowed_topologies(obj.get("allowedTopologies") or []))
     return errors
 
 
-def _check_parameters(obj: Object) -> list[FieldError]:
+def _validate_parameters(obj: Object) -> list[FieldError]:
     parameters = obj.get("parameters") or {}
     if len(parameters) > MAX_PARAMETERS:
         return [too_long("parameters", MAX_PARAMETERS)]
     errors = [invalid("parameters", "", "field can not be empty.")] if "" in parameters else []
-    return errors + _check_size(parameters, "parameters")
+    return errors + _validate_map_size(parameters, "parameters")
 
 
-def _check_size(pairs: dict[str, str], path: str) -> list[FieldError]:
+def _validate_map_size(pairs: dict[str, str], path: str) -> list[FieldError]:
     size = sum(len(key.encode()) + len(value.encode()) for key, value in pairs.items())
     return [too_long(path, MAX_MAP_BYTES)] if size > MAX_MAP_BYTES else []
 
 
-def _check_topologies(terms: list[Object]) -> list[FieldError]:
+def _validate_allowed_topologies(terms: list[Object]) -> list[FieldError]:
     errors: list[FieldError] = []
     earlier: list[dict[str, set[str]]] = []
     for position, term in enumerate(terms):
         seen: dict[str, set[str]] = {}
-        for number, need in enumerate(term.get("matchLabelExpressions") or ()):
+        for number, requirement in enumerate(term.get("matchLabelExpressions") or ()):
             path = Path("allowedTopologies").index(position).child("matchLabelExpressions").index(number)
-            key, values = need.get("key") or "", need.get("values") or []
+            key, values = requirement.get("key") or "", requirement.get("values") or []
             if not values:
                 errors.append(required(path.child("values")))
             errors.extend(
-                duplicate(path.child("values").index(at), value)
-                for at, value in enumerate(values)
-                if value in values[:at]
+                duplicate(path.child("values").index(index), value)
+                for index, value in enumerate(values)
+                if value in values[:index]
             )
-            errors.extend(invalid(path.child("key"), key, text) for text in label_key(key))
+            errors.extend(invalid(path.child("key"), key, text) for text in check_label_key(key))
             if key in seen:
                 errors.append(duplicate(path.child("key"), key))
             seen[key] = set(values)
-        place = Path("allowedTopologies").index(position).child("matchLabelExpressions")
-        errors.extend(duplicate(place, "") for other in earlier if other == seen)
+        expressions_path = Path("allowedTopologies").index(position).child("matchLabelExpressions")
+        errors.extend(duplicate(expressions_path, "") for other in earlier if other == seen)
         earlier.append(seen)
     return errors
 
 
-def _class_warnings(obj: Object) -> list[str]:
+def _collect_storage_class_warnings(obj: Object) -> list[str]:
     return [
-        f"allowedTopologies[{position}].matchLabelExpressions[{number}].key: {OLD_NODE_LABELS[need['key']]}"
+        f"allowedTopologies[{position}].matchLabelExpressions[{number}].key: "
+        f"{DEPRECATED_NODE_LABELS[requirement['key']]}"
         for position, term in enumerate(obj.get("allowedTopologies") or ())
-        for number, need in enumerate(term.get("matchLabelExpressions") or ())
-        if need.get("key") in OLD_NODE_LABELS
+        for number, requirement in enumerate(term.get("matchLabelExpressions") or ())
+        if requirement.get("key") in DEPRECATED_NODE_LABELS
     ]
 
 
-def _check_class_update(new: Object, old: Object) -> list[FieldError]:
+def _validate_storage_class_update(new: Object, old: Object) -> list[FieldError]:
     keys = ("parameters", "provisioner", "reclaimPolicy", "volumeBindingMode")
-    errors = [each for key in keys for each in fixed(key, new.get(key), old.get(key))]
-    return errors if new.get("allowedTopologies") == old.get("allowedTopologies") else errors + _check_empty_terms(new)
+    errors = [error for key in keys for error in validate_immutable_without_value(key, new.get(key), old.get(key))]
+    return (
+        errors
+        if new.get("allowedTopologies") == old.get("allowedTopologies")
+        else errors + _validate_no_empty_topology_terms(new)
+    )
 
 
-def _check_empty_terms(obj: Object) -> list[FieldError]:
+def _validate_no_empty_topology_terms(obj: Object) -> list[FieldError]:
     """Kubernetes refuses a topology term without expressions, and calls it a duplicate."""
     return [
         duplicate(Path("allowedTopologies").index(position).child("matchLabelExpressions"), "")
@@ -131,43 +138,47 @@ def _check_empty_terms(obj: Object) -> list[FieldError]:
     ]
 
 
-def _check_attachment(obj: Object) -> list[FieldError]:
+def _validate_attachment(obj: Object) -> list[FieldError]:
     spec = obj.get("spec") or {}
-    errors = _driver_errors(spec.get("attacher") or "", _SPEC.child("attacher"))
+    errors = _validate_driver_name(spec.get("attacher") or "", _SPEC.child("attacher"))
     source, path = spec.get("source") or {}, _SPEC.child("source")
     name, inline = source.get("persistentVolumeName"), source.get("inlineVolumeSpec")
     if (name is None) == (inline is None):
-        fault = required if name is None else forbidden
-        errors.append(fault(path, "must specify exactly one of inlineVolumeSpec and persistentVolumeName"))
+        make_error = required if name is None else forbidden
+        errors.append(make_error(path, "must specify exactly one of inlineVolumeSpec and persistentVolumeName"))
     elif name == "":
         errors.append(required(path.child("persistentVolumeName"), "must specify non empty persistentVolumeName"))
     node = spec.get("nodeName") or ""
-    errors.extend(invalid(_SPEC.child("nodeName"), node, text) for text in dns_subdomain(node))
+    errors.extend(invalid(_SPEC.child("nodeName"), node, text) for text in check_dns_subdomain(node))
     if name is not None:
-        errors.extend(invalid(path.child("persistentVolumeName"), name, text) for text in dns_subdomain(name))
+        errors.extend(invalid(path.child("persistentVolumeName"), name, text) for text in check_dns_subdomain(name))
     return errors
 
 
-def _check_inline_volume(obj: Object) -> list[FieldError]:
+def _validate_inline_volume(obj: Object) -> list[FieldError]:
     """The spec of an inline volume is that of a CSI volume without the fields of binding."""
     source = (obj.get("spec") or {}).get("source") or {}
     spec, path = source.get("inlineVolumeSpec"), _SPEC.child("source", "inlineVolumeSpec")
     if spec is None or "persistentVolumeName" in source:
         return []
-    faults = {key: "may not be specified" for key in _OF_BINDING if key in spec}
+    messages = {key: "may not be specified" for key in _BINDING_FIELDS if key in spec}
     if spec.get("persistentVolumeReclaimPolicy", "Retain") != "Retain":
-        faults["persistentVolumeReclaimPolicy"] = "may only be Retain"
+        messages["persistentVolumeReclaimPolicy"] = "may only be Retain"
     if spec.get("volumeMode", "Filesystem") != "Filesystem":
-        faults["volumeMode"] = "may not specify volumeMode other than Filesystem"
-    errors = [forbidden(path.child(key), f"{text} in the context of inline volumes") for key, text in faults.items()]
+        messages["volumeMode"] = "may not specify volumeMode other than Filesystem"
+    errors = [forbidden(path.child(key), f"{text} in the context of inline volumes") for key, text in messages.items()]
     if "csi" not in spec:
         errors.append(required(path.child("csi"), "has to be specified in the context of inline volumes"))
-    return errors + check_modes(spec.get("accessModes") or [], path.child("accessModes")) + source_errors(spec, path)
+    return (
+        errors
+        + validate_access_modes(spec.get("accessModes") or [], path.child("accessModes"))
+        + validate_volume_source(spec, path)
+    )
 
 
-def _check_attachment_status(new: Object, old: Object) -> list[FieldError]:
+def _validate_attachment_status(new: Object, old: Object) -> list[FieldError]:
     status = new.get("status") or {}
-    errors = _check_size(status.get("attachmentMetadata") or {}, "status.attachmentMetadata")
+    errors = _validate_map_size(status.get("attachmentMetadata") or {}, "status.attachmentMetadata")
     for key in ("attachError", "detachError"):
         failure = status.get(key) or {}
         if len((failure.get("message") or "").encode()) > MAX_MESSAGE_BYTES:
@@ -177,20 +188,20 @@ def _check_attachment_status(new: Object, old: Object) -> list[FieldError]:
     return errors
 
 
-def _driver_errors(name: str, path: Path) -> list[FieldError]:
+def _validate_driver_name(name: str, path: Path) -> list[FieldError]:
     """Validates the name of a CSI driver."""
     if not name:
         return [required(path)]
     errors = [too_long(path, MAX_DRIVER)] if len(name) > MAX_DRIVER else []
-    return errors + [invalid(path, name, text) for text in dns_subdomain(name.lower())]
+    return errors + [invalid(path, name, text) for text in check_dns_subdomain(name.lower())]
 
 
-def _check_node(obj: Object) -> list[FieldError]:
+def _validate_csi_node(obj: Object) -> list[FieldError]:
     errors: list[FieldError] = []
     seen: set[str] = set()
     for position, driver in enumerate((obj.get("spec") or {}).get("drivers") or ()):
         path, name, node = _SPEC.child("drivers").index(position), driver.get("name") or "", driver.get("nodeID") or ""
-        errors.extend(_driver_errors(name, path.child("name")))
+        errors.extend(_validate_driver_name(name, path.child("name")))
         if not node:
             errors.append(required(path.child("nodeID")))
         elif len(node.encode()) > MAX_NODE_ID:
@@ -208,58 +219,67 @@ def _check_node(obj: Object) -> list[FieldError]:
                 errors.append(required(path))
             if key in keys[:number]:
                 errors.append(duplicate(path, key))
-            errors.extend(invalid(path, key, text) for text in label_key(key))
+            errors.extend(invalid(path, key, text) for text in check_label_key(key))
     return errors
 
 
-def _check_node_update(new: Object, old: Object) -> list[FieldError]:
+def _validate_csi_node_update(new: Object, old: Object) -> list[FieldError]:
     """Of a registered driver, only the number of volumes may change."""
-    before = {each.get("name"): _registration(each) for each in (old.get("spec") or {}).get("drivers") or ()}
-    after = map(_registration, (new.get("spec") or {}).get("drivers") or ())
-    return [error for each in after for error in immutable("spec.drivers", each, before.get(each.get("name"), each))]
+    before = {
+        driver.get("name"): _extract_immutable_driver_fields(driver)
+        for driver in (old.get("spec") or {}).get("drivers") or ()
+    }
+    after = map(_extract_immutable_driver_fields, (new.get("spec") or {}).get("drivers") or ())
+    return [
+        error
+        for driver in after
+        for error in validate_immutable("spec.drivers", driver, before.get(driver.get("name"), driver))
+    ]
 
 
-def _registration(driver: Object) -> Object:
+def _extract_immutable_driver_fields(driver: Object) -> Object:
     return {key: value for key, value in driver.items() if value and key != "allocatable"}
 
 
-def _check_capacity(obj: Object) -> list[FieldError]:
+def _validate_storage_capacity(obj: Object) -> list[FieldError]:
     name = obj.get("storageClassName") or ""
-    errors = [invalid("storageClassName", name, text) for text in dns_subdomain(name)]
+    errors = [invalid("storageClassName", name, text) for text in check_dns_subdomain(name)]
     errors.extend(validate_label_selector(obj.get("nodeTopology"), Path("nodeTopology")))
-    if compare(amount := str(obj.get("capacity") or "0"), "0") < 0:
+    if compare_quantities(amount := str(obj.get("capacity") or "0"), "0") < 0:
         errors.append(invalid("capacity", amount, "must be greater than or equal to 0"))
     return errors
 
 
-def _capacity_warnings(obj: Object) -> list[str]:
+def _collect_capacity_warnings(obj: Object) -> list[str]:
     selector = obj.get("nodeTopology") or {}
-    found = list(old_label_keys(selector.get("matchExpressions"), Path("nodeTopology", "matchExpressions")))
-    old = [key for key in selector.get("matchLabels") or () if key in OLD_NODE_LABELS]
-    return found + [f"nodeTopology.matchLabels.{key}: {OLD_NODE_LABELS[key]}" for key in old]
+    warnings = list(
+        warn_deprecated_label_keys(selector.get("matchExpressions"), Path("nodeTopology", "matchExpressions"))
+    )
+    deprecated = [key for key in selector.get("matchLabels") or () if key in DEPRECATED_NODE_LABELS]
+    return warnings + [f"nodeTopology.matchLabels.{key}: {DEPRECATED_NODE_LABELS[key]}" for key in deprecated]
 
 
-def _check_capacity_update(new: Object, old: Object) -> list[FieldError]:
+def _validate_capacity_update(new: Object, old: Object) -> list[FieldError]:
     topology = new.get("nodeTopology")  # an empty selector matches all nodes, an absent one none
     errors = [] if topology == old.get("nodeTopology") else [invalid("nodeTopology", topology, IMMUTABLE)]
-    return errors + immutable("storageClassName", new.get("storageClassName"), old.get("storageClassName"))
+    return errors + validate_immutable("storageClassName", new.get("storageClassName"), old.get("storageClassName"))
 
 
-def _check_attributes(obj: Object) -> list[FieldError]:
+def _validate_attributes_class(obj: Object) -> list[FieldError]:
     name = (obj.get("driverName") or "").lower()
-    errors = [invalid("driverName", name, text) for text in label_key(name)] if name else [required("driverName")]
-    errors.extend(_check_parameters(obj))
+    errors = [invalid("driverName", name, text) for text in check_label_key(name)] if name else [required("driverName")]
+    errors.extend(_validate_parameters(obj))
     if not obj.get("parameters"):
         errors.append(required("parameters", "must contain at least one key/value pair"))
     return errors
 
 
-def _check_attributes_update(new: Object, old: Object) -> list[FieldError]:
+def _validate_attributes_class_update(new: Object, old: Object) -> list[FieldError]:
     changed = [key for key in ("driverName", "parameters") if new.get(key) != old.get(key)]
     return [forbidden(key, f"updates to {key} are forbidden.") for key in changed]
 
 
-def _default_driver(obj: Object) -> None:
+def _set_csi_driver_defaults(obj: Object) -> None:
     spec = obj.setdefault("spec", {})
     setdefault(spec, "attachRequired", True)
     for key in ("podInfoOnMount", "storageCapacity", "requiresRepublish", "seLinuxMount"):
@@ -272,26 +292,26 @@ def _default_driver(obj: Object) -> None:
         setdefault(request, "audience", "")
 
 
-def _check_driver(obj: Object) -> list[FieldError]:
+def _validate_csi_driver(obj: Object) -> list[FieldError]:
     spec = obj.get("spec") or {}
     errors: list[FieldError] = []
     if (policy := spec.get("fsGroupPolicy")) not in _GROUP_POLICIES:
         errors.append(not_supported(_SPEC.child("fsGroupPolicy"), policy, _GROUP_POLICIES))
-    errors.extend(_check_tokens(spec.get("tokenRequests") or []))
+    errors.extend(_validate_token_requests(spec.get("tokenRequests") or []))
     for mode in spec.get("volumeLifecycleModes") or ():
         if mode not in _LIFECYCLES:
             errors.append(not_supported(_SPEC.child("volumeLifecycleModes"), mode, _LIFECYCLES))
     period, path = spec.get("nodeAllocatableUpdatePeriodSeconds"), _SPEC.child("nodeAllocatableUpdatePeriodSeconds")
     if period is not None and period < MIN_PERIOD_SECONDS:
         errors.append(invalid(path, period, f"must be greater than or equal to {MIN_PERIOD_SECONDS} seconds"))
-    hidden, path = spec.get("serviceAccountTokenInSecrets"), _SPEC.child("serviceAccountTokenInSecrets")
-    if hidden is not None and not spec.get("tokenRequests"):
+    in_secrets, path = spec.get("serviceAccountTokenInSecrets"), _SPEC.child("serviceAccountTokenInSecrets")
+    if in_secrets is not None and not spec.get("tokenRequests"):
         text = "serviceAccountTokenInSecrets is set but no tokenRequests are specified"
-        errors.append(invalid(path, hidden, text))
+        errors.append(invalid(path, in_secrets, text))
     return errors
 
 
-def _check_tokens(requests: list[Object]) -> list[FieldError]:
+def _validate_token_requests(requests: list[Object]) -> list[FieldError]:
     errors: list[FieldError] = []
     seen: set[str] = set()
     for position, request in enumerate(requests):
@@ -306,7 +326,7 @@ def _check_tokens(requests: list[Object]) -> list[FieldError]:
     return errors
 
 
-def _driver_warnings(new: Object, old: Object | None = None) -> list[str]:
+def _collect_csi_driver_warnings(new: Object, old: Object | None = None) -> list[str]:
     """Warns when token requests are added or changed and the driver does not say how it wants the tokens."""
     requests, before = new["spec"].get("tokenRequests"), ((old or {}).get("spec") or {}).get("tokenRequests")
     if not requests or requests == before or "serviceAccountTokenInSecrets" in new["spec"]:
@@ -317,20 +337,20 @@ def _driver_warnings(new: Object, old: Object | None = None) -> list[str]:
     ]
 
 
-def _check_driver_update(new: Object, old: Object) -> list[FieldError]:
+def _validate_csi_driver_update(new: Object, old: Object) -> list[FieldError]:
     after, before = new.get("spec") or {}, old.get("spec") or {}
-    errors = immutable("spec.attachedRequired", after.get("attachRequired"), before.get("attachRequired"))
+    errors = validate_immutable("spec.attachedRequired", after.get("attachRequired"), before.get("attachRequired"))
     key = "volumeLifecycleModes"
-    return errors + immutable(_SPEC.child(key), after.get(key), before.get(key))
+    return errors + validate_immutable(_SPEC.child(key), after.get(key), before.get(key))
 
 
-def _count_driver(new: Object, old: Object) -> None:
-    """As upstream, a CSIDriver has no ``generation`` before its first change."""
+def _bump_driver_generation(new: Object, old: Object) -> None:
+    """Increments ``generation`` if the spec changed. As upstream, a CSIDriver has none before its first change."""
     if spec_changed(new, old):
         new["metadata"]["generation"] = (old["metadata"].get("generation") or 0) + 1
 
 
-def _class_row(obj: Object, now: float) -> list[Any]:
+def _build_storage_class_row(obj: Object, now: float) -> list[Any]:
     annotations = obj["metadata"].get("annotations") or {}
     name = name_of(obj)
     if any(annotations.get(key) == "true" for key in _DEFAULT_CLASS):
@@ -341,13 +361,13 @@ def _class_row(obj: Object, now: float) -> list[Any]:
         obj.get("reclaimPolicy") or "Delete",
         obj.get("volumeBindingMode") or UNSET,
         bool(obj.get("allowVolumeExpansion")),
-        age_of(obj, now),
+        format_object_age(obj, now),
     ]
 
 
-def _driver_row(obj: Object, now: float) -> list[Any]:
+def _build_csi_driver_row(obj: Object, now: float) -> list[Any]:
     spec = obj.get("spec") or {}
-    tokens = [each.get("audience") or "" for each in spec.get("tokenRequests") or ()]
+    tokens = [request.get("audience") or "" for request in spec.get("tokenRequests") or ()]
     return [
         name_of(obj),
         bool(spec.get("attachRequired", True)),
@@ -356,15 +376,22 @@ def _driver_row(obj: Object, now: float) -> list[Any]:
         ",".join(tokens) if tokens else UNSET,
         bool(spec.get("requiresRepublish")),
         ",".join(spec.get("volumeLifecycleModes") or ()) or "<none>",
-        age_of(obj, now),
+        format_object_age(obj, now),
     ]
 
 
-def _attachment_row(obj: Object, now: float) -> list[Any]:
+def _build_attachment_row(obj: Object, now: float) -> list[Any]:
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     volume = (spec.get("source") or {}).get("persistentVolumeName") or ""
     attached = bool(status.get("attached"))
-    return [name_of(obj), spec.get("attacher") or "", volume, spec.get("nodeName") or "", attached, age_of(obj, now)]
+    return [
+        name_of(obj),
+        spec.get("attacher") or "",
+        volume,
+        spec.get("nodeName") or "",
+        attached,
+        format_object_age(obj, now),
+    ]
 
 
 _ATTACHER = Column("Attacher", "string", "name")
@@ -374,26 +401,28 @@ RULES = (
         group=GROUP,
         kind="StorageClass",
         namespaced=False,
-        default=_default_class,
-        warn=_class_warnings,
-        check=_check_class,
-        check_new=_check_empty_terms,
-        check_update=_check_class_update,
-        columns=columns("Name", "Provisioner", "ReclaimPolicy", "VolumeBindingMode", "AllowVolumeExpansion", "Age"),
-        row=_class_row,
+        default=_set_storage_class_defaults,
+        warn=_collect_storage_class_warnings,
+        check=_validate_storage_class,
+        check_new=_validate_no_empty_topology_terms,
+        check_update=_validate_storage_class_update,
+        columns=parse_columns(
+            "Name", "Provisioner", "ReclaimPolicy", "VolumeBindingMode", "AllowVolumeExpansion", "Age"
+        ),
+        row=_build_storage_class_row,
     ),
     UpdateWarningRules(
         group=GROUP,
         kind="CSIDriver",
-        warn=_driver_warnings,
-        warn_update=_driver_warnings,
+        warn=_collect_csi_driver_warnings,
+        warn_update=_collect_csi_driver_warnings,
         namespaced=False,
-        update=_count_driver,
+        update=_bump_driver_generation,
         unconditional_update=False,
-        default=_default_driver,
-        check=_check_driver,
-        check_update=_check_driver_update,
-        columns=columns(
+        default=_set_csi_driver_defaults,
+        check=_validate_csi_driver,
+        check_update=_validate_csi_driver_update,
+        columns=parse_columns(
             "Name",
             "AttachRequired:bool",
             "PodInfoOnMount:bool",
@@ -403,26 +432,30 @@ RULES = (
             "Modes",
             "Age",
         ),
-        row=_driver_row,
+        row=_build_csi_driver_row,
     ),
     Rules(
         group=GROUP,
         kind="CSINode",
         namespaced=False,
         unconditional_update=False,
-        default=filled(nothing),
-        check=_check_node,
-        check_update=_check_node_update,
-        columns=columns("Name", "Drivers:int", "Age"),
-        row=lambda obj, now: [name_of(obj), len((obj.get("spec") or {}).get("drivers") or ()), age_of(obj, now)],
+        default=with_zero_values(no_op),
+        check=_validate_csi_node,
+        check_update=_validate_csi_node_update,
+        columns=parse_columns("Name", "Drivers:int", "Age"),
+        row=lambda obj, now: [
+            name_of(obj),
+            len((obj.get("spec") or {}).get("drivers") or ()),
+            format_object_age(obj, now),
+        ],
     ),
     Rules(
         group=GROUP,
         kind="CSIStorageCapacity",
         unconditional_update=False,
-        warn=_capacity_warnings,
-        check=_check_capacity,
-        check_update=_check_capacity_update,
+        warn=_collect_capacity_warnings,
+        check=_validate_storage_capacity,
+        check_update=_validate_capacity_update,
     ),
     Rules(
         group=GROUP,
@@ -430,21 +463,21 @@ RULES = (
         namespaced=False,
         has_status=True,
         unconditional_update=False,
-        check=_check_attachment,
-        check_new=_check_inline_volume,
-        check_status=_check_attachment_status,
-        check_update=lambda new, old: fixed("spec", new.get("spec"), old.get("spec")),
-        columns=(*columns("Name"), _ATTACHER, *columns("PV", "Node", "Attached:bool", "Age")),
-        row=_attachment_row,
+        check=_validate_attachment,
+        check_new=_validate_inline_volume,
+        check_status=_validate_attachment_status,
+        check_update=lambda new, old: validate_immutable_without_value("spec", new.get("spec"), old.get("spec")),
+        columns=(*parse_columns("Name"), _ATTACHER, *parse_columns("PV", "Node", "Attached:bool", "Age")),
+        row=_build_attachment_row,
     ),
     Rules(
         group=GROUP,
         kind="VolumeAttributesClass",
         namespaced=False,
-        change_first=True,
-        check=_check_attributes,
-        check_update=_check_attributes_update,
-        columns=columns("Name", "DriverName", "Age"),
-        row=lambda obj, now: [name_of(obj), obj.get("driverName") or "", age_of(obj, now)],
+        update_errors_first=True,
+        check=_validate_attributes_class,
+        check_update=_validate_attributes_class_update,
+        columns=parse_columns("Name", "DriverName", "Age"),
+        row=lambda obj, now: [name_of(obj), obj.get("driverName") or "", format_object_age(obj, now)],
     ),
 )

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.api.cells import NAME, columns, name_of
+from orchestrator.api.cells import NAME, name_of, parse_columns
 from orchestrator.api.strategy import Rules
-from orchestrator.api.zeros import fill_object
+from orchestrator.api.zeros import fill_object_zero_values
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, immutable, invalid, required
-from orchestrator.apimachinery.names import dns_1035_label, dns_subdomain
+from orchestrator.apimachinery.field import FieldError, Path, invalid, required, validate_immutable
+from orchestrator.apimachinery.names import check_dns_1035_label, check_dns_subdomain
 from orchestrator.apimachinery.tables import Column
 
 GROUP = "storagemigration.k8s.io"
@@ -17,55 +17,55 @@ RUNNING, SUCCEEDED, FAILED = "Running", "Succeeded", "Failed"
 _RESOURCE = Path("spec").child("resource")
 
 
-def resource_text(obj: Object) -> str:
+def format_migrated_resource(obj: Object) -> str:
     """The migrated resource, such as ``widgets.example.com``."""
     resource = (obj.get("spec") or {}).get("resource") or {}
     return ".".join(name for name in (resource.get("resource"), resource.get("group")) if name)
 
 
-def _check(obj: Object) -> list[FieldError]:
+def _validate_migration(obj: Object) -> list[FieldError]:
     resource = (obj.get("spec") or {}).get("resource") or {}
     name, group = resource.get("resource") or "", resource.get("group") or ""
     errors = [] if name else [required(_RESOURCE.child("resource"), "resource is required to be set")]
     if name:
-        errors += [invalid(_RESOURCE.child("resource"), name, text) for text in dns_1035_label(name)]
+        errors += [invalid(_RESOURCE.child("resource"), name, text) for text in check_dns_1035_label(name)]
     if group:
-        errors += [invalid(_RESOURCE.child("group"), group, text) for text in dns_subdomain(group)]
+        errors += [invalid(_RESOURCE.child("group"), group, text) for text in check_dns_subdomain(group)]
     return errors
 
 
-def _check_update(new: Object, old: Object) -> list[FieldError]:
-    return immutable("spec", new.get("spec"), old.get("spec"))
+def _validate_migration_update(new: Object, old: Object) -> list[FieldError]:
+    return validate_immutable("spec", new.get("spec"), old.get("spec"))
 
 
-def _true(obj: Object) -> list[str]:
+def _list_true_conditions(obj: Object) -> list[str]:
     conditions = (obj.get("status") or {}).get("conditions") or ()
-    return [each.get("type", "") for each in conditions if each.get("status") == "True"]
+    return [condition.get("type", "") for condition in conditions if condition.get("status") == "True"]
 
 
-def _check_status(new: Object, old: Object) -> list[FieldError]:
-    path, holds = Path("status"), _true(new)
+def _validate_migration_status(new: Object, old: Object) -> list[FieldError]:
+    path, true_conditions = Path("status"), _list_true_conditions(new)
     errors = []
-    before, after = ((each.get("status") or {}).get("resourceVersion") or "" for each in (old, new))
+    before, after = ((obj.get("status") or {}).get("resourceVersion") or "" for obj in (old, new))
     if after and (not after.isdecimal() or after.startswith("0")):
         text = f"resource version is not well formed: {after}"
         errors.append(invalid(path.child("resourceVersion"), after, text))
     if before and after != before:
         errors.append(invalid(path.child("resourceVersion"), after, "field is immutable"))
-    given = (new.get("status") or {}).get("conditions") or []
-    if SUCCEEDED in holds and FAILED in holds:
+    conditions = (new.get("status") or {}).get("conditions") or []
+    if SUCCEEDED in true_conditions and FAILED in true_conditions:
         text = "Both success and failed conditions cannot be true at the same time"
-        errors.append(invalid(path.child("conditions"), given, text))
-    for kind, word in ((SUCCEEDED, "Success"), (FAILED, "Failed")):
-        if kind in _true(old) and kind not in holds:
-            text = f"{word} condition cannot be set to false once it is true"
-            errors.append(invalid(path.child("conditions"), given, text))
+        errors.append(invalid(path.child("conditions"), conditions, text))
+    for kind, label in ((SUCCEEDED, "Success"), (FAILED, "Failed")):
+        if kind in _list_true_conditions(old) and kind not in true_conditions:
+            text = f"{label} condition cannot be set to false once it is true"
+            errors.append(invalid(path.child("conditions"), conditions, text))
     return errors
 
 
-def _row(obj: Object, now: float) -> list[Any]:
-    states = [kind for kind in _true(obj) if kind in (RUNNING, SUCCEEDED, FAILED)]
-    return [name_of(obj), resource_text(obj), states[-1] if states else "Unknown"]
+def _build_migration_row(obj: Object, now: float) -> list[Any]:
+    states = [kind for kind in _list_true_conditions(obj) if kind in (RUNNING, SUCCEEDED, FAILED)]
+    return [name_of(obj), format_migrated_resource(obj), states[-1] if states else "Unknown"]
 
 
 RULES = (
@@ -75,11 +75,11 @@ RULES = (
         namespaced=False,
         has_status=True,
         unconditional_update=False,
-        default=fill_object,
-        check=_check,
-        check_update=_check_update,
-        check_status=_check_status,
-        columns=(Column("Name", "string", "", NAME.description), *columns("Resource", "Status")),
-        row=_row,
+        default=fill_object_zero_values,
+        check=_validate_migration,
+        check_update=_validate_migration_update,
+        check_status=_validate_migration_status,
+        columns=(Column("Name", "string", "", NAME.description), *parse_columns("Resource", "Status")),
+        row=_build_migration_row,
     ),
 )

@@ -12,21 +12,21 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from orchestrator.api.cells import NAME_AND_AGE, name_and_created
-from orchestrator.api.zeros import fill_object, fill_status, zero_status
+from orchestrator.api.cells import NAME_AND_AGE, build_name_created_row
+from orchestrator.api.zeros import build_zero_status, fill_object_zero_values, fill_status_zero_values
 from orchestrator.apimachinery.apply import RESET_MAIN, RESET_STATUS
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError
 from orchestrator.apimachinery.field_sets import MEMBER, FieldSet
 from orchestrator.apimachinery.meta import unqualified_finalizers, validate_object_meta, validate_object_meta_update
-from orchestrator.apimachinery.names import NameRule, dns_subdomain, path_segment
+from orchestrator.apimachinery.names import NameRule, check_dns_subdomain, check_path_segment
 from orchestrator.apimachinery.tables import Column
 
 ANY_FINALIZER = frozenset(
     ("admissionregistration.k8s.io", "apiextensions.k8s.io", "apiregistration.k8s.io", "node.k8s.io")
 )
 """The built-in groups that accept finalizers without a domain, as custom kinds do."""
-NAMED_ONCE = frozenset(
+NAME_CHECKED_ON_CREATE_ONLY = frozenset(
     (
         "CSIDriver",
         "CronJob",
@@ -56,21 +56,21 @@ NAMED_ONCE = frozenset(
 """The built-in kinds whose updates do not apply the name rule to ``generateName``."""
 
 
-def nothing(obj: Object) -> None:
+def no_op(obj: Object) -> None:
     """Does nothing. It is the hook for kinds that have no defaults or need no preparation."""
 
 
-def filled(default: Callable[[Object], None]) -> Callable[[Object], None]:
+def with_zero_values(default: Callable[[Object], None]) -> Callable[[Object], None]:
     """A function that calls ``default`` and then adds the zero values that Go writes."""
 
     def default_and_fill(obj: Object) -> None:
         default(obj)
-        fill_object(obj)
+        fill_object_zero_values(obj)
 
     return default_and_fill
 
 
-def nothing_changed(new: Object, old: Object) -> None:
+def no_op_update(new: Object, old: Object) -> None:
     """Nothing to prepare."""
 
 
@@ -104,13 +104,13 @@ class Rules:
     group: str
     kind: str
     namespaced: bool = True
-    name_rule: NameRule = dns_subdomain
+    name_rule: NameRule = check_dns_subdomain
     name_rule_of: Callable[[Object], NameRule] | None = None
     """Replaces ``name_rule`` for a kind whose names depend on other fields."""
     has_status: bool = False
     """The kind has a status, which only the status subresource can change."""
-    initial_status: Callable[[Object], Object | None] = zero_status
-    counts: Callable[[Object, Object], bool] | None = None
+    initial_status: Callable[[Object], Object | None] = build_zero_status
+    bumps_generation: Callable[[Object, Object], bool] | None = None
     """Whether an update increments ``metadata.generation``; None: the kind has no generation."""
     create_on_update: bool = False
     """A PUT creates the object if it does not exist."""
@@ -118,18 +118,18 @@ class Rules:
     """A PUT without resourceVersion overwrites the object."""
     index: tuple[str, ...] = ()
     """Fields with a store index, for watches that select one value."""
-    default: Callable[[Object], None] = nothing
-    create: Callable[[Object], None] = nothing
+    default: Callable[[Object], None] = no_op
+    create: Callable[[Object], None] = no_op
     """Called at the end of ``prepare_create``, after the status was reset."""
-    update: Callable[[Object, Object], None] = nothing_changed
-    status: Callable[[Object, Object], None] = nothing_changed
+    update: Callable[[Object, Object], None] = no_op_update
+    status: Callable[[Object, Object], None] = no_op_update
     check: Callable[[Object], list[FieldError]] = no_errors
     """Validates an object of the kind, except its metadata."""
     check_new: Callable[[Object], list[FieldError]] = no_errors
     """Validates the rules that apply only when an object is created."""
     check_update: Callable[[Object, Object], list[FieldError]] = no_update_errors
     """Validates that an update changes no immutable field."""
-    change_first: bool = False
+    update_errors_first: bool = False
     """The errors of ``check_update`` come before those of ``check``."""
     check_status: Callable[[Object, Object], list[FieldError]] = no_update_errors
     warn: Callable[[Object], list[str]] | None = None
@@ -144,7 +144,7 @@ class Rules:
     rules read nothing but statuses and metadata, and no address."""
     own_fields: Callable[[Object], dict[str, str]] = no_fields
     columns: tuple[Column, ...] = NAME_AND_AGE
-    row: Callable[[Object, float], list[Any]] = name_and_created
+    row: Callable[[Object, float], list[Any]] = build_name_created_row
     """The cells of a table row at the time ``now`` (Unix seconds)."""
     row_conditions: Callable[[Object], list[Object]] | None = None
     """The conditions of a table row."""
@@ -156,17 +156,17 @@ class Rules:
         if self.complete is not None:
             self.complete(obj)
         elif obj.get("status"):
-            fill_status(api_version, self.kind, obj["status"])
+            fill_status_zero_values(api_version, self.kind, obj["status"])
 
-    def is_news(self, new: Object, old: Object | None) -> bool:
+    def should_warn(self, new: Object, old: Object | None) -> bool:
         """Whether to warn the author: the object is new, its generation changed, or its kind has none."""
-        if old is None or self.counts is None:
+        if old is None or self.bumps_generation is None:
             return True
         return bool(new["metadata"].get("generation") != old["metadata"].get("generation"))
 
     def warnings(self, new: Object, old: Object | None) -> list[str]:
         """The warnings for the author of a valid object."""
-        return self.warn(new) if self.warn is not None and self.is_news(new, old) else []
+        return self.warn(new) if self.warn is not None and self.should_warn(new, old) else []
 
     def prepare_create(self, obj: Object) -> None:
         """Sets what the server decides regardless of the client: the initial status, and generation 1 if it counts."""
@@ -178,7 +178,7 @@ class Rules:
                 obj.pop("status", None)
             else:
                 obj["status"] = status
-        if self.counts is not None:
+        if self.bumps_generation is not None:
             meta["generation"] = 1
         self.create(obj)
 
@@ -187,15 +187,15 @@ class Rules:
         generation."""
         self._keep_metadata(new["metadata"], old["metadata"])
         if self.has_status:
-            _keep(new, old, "status")
+            _restore_field(new, old, "status")
         self.update(new, old)
-        if self.counts is not None and self.counts(new, old):
+        if self.bumps_generation is not None and self.bumps_generation(new, old):
             meta = new["metadata"]
             meta["generation"] = (meta.get("generation") or 0) + 1
 
     def prepare_status(self, new: Object, old: Object) -> None:
         """Restores everything but the status and the metadata."""
-        _keep(new["metadata"], old["metadata"], "deletionTimestamp")
+        _restore_field(new["metadata"], old["metadata"], "deletionTimestamp")
         self._keep_metadata(new["metadata"], old["metadata"])
         for key in [key for key in new if key not in old and key not in ("metadata", "status")]:
             del new[key]
@@ -211,23 +211,23 @@ class Rules:
         errors = validate_object_meta(meta, self.namespaced, name_rule=name_rule)
         if meta.get("finalizers") and self.wants_qualified_finalizers():
             errors.extend(unqualified_finalizers(meta))
-        more = self.check(obj)
+        kind_errors = self.check(obj)
         if self.check_new is not no_errors:
-            more = more + self.check_new(obj)
-        return errors + more if more else errors
+            kind_errors = kind_errors + self.check_new(obj)
+        return errors + kind_errors if kind_errors else errors
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
         """The errors in an object that replaces ``old``."""
         meta, before = new["metadata"], old["metadata"]
-        name_rule = path_segment if self.kind in NAMED_ONCE else self.name_rule
+        name_rule = check_path_segment if self.kind in NAME_CHECKED_ON_CREATE_ONLY else self.name_rule
         errors = validate_object_meta_update(meta, before, name_rule=name_rule)
         if meta.get("finalizers") and self.wants_qualified_finalizers():
             errors.extend(unqualified_finalizers(meta, before.get("finalizers") or ()))
-        if self.change_first:
+        if self.update_errors_first:
             errors.extend(self.check_update(new, old))
         if "spec" not in new or spec_changed(new, old):
             errors.extend(self.check(new))
-        if not self.change_first:
+        if not self.update_errors_first:
             errors.extend(self.check_update(new, old))
         return errors
 
@@ -259,20 +259,20 @@ class Rules:
         return RESET_MAIN if self.has_status else MEMBER
 
     def _keep_metadata(self, meta: Object, old: Object) -> None:
-        _keep(meta, old, "generation")
+        _restore_field(meta, old, "generation")
         meta.pop("selfLink", None)
         if not meta.get("uid"):
-            _keep(meta, old, "uid")
-        _keep(meta, old, "creationTimestamp")
+            _restore_field(meta, old, "uid")
+        _restore_field(meta, old, "creationTimestamp")
         if old.get("deletionTimestamp"):
             meta["deletionTimestamp"] = old["deletionTimestamp"]
         if meta.get("deletionGracePeriodSeconds") is None:
-            _keep(meta, old, "deletionGracePeriodSeconds")
+            _restore_field(meta, old, "deletionGracePeriodSeconds")
         if self.unconditional_update and not meta.get("resourceVersion") and "resourceVersion" in old:
             meta["resourceVersion"] = old["resourceVersion"]
 
 
-def _keep(new: Object, old: Object, key: str) -> None:
+def _restore_field(new: Object, old: Object, key: str) -> None:
     if key in old:
         new[key] = old[key]
     else:

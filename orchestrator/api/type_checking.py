@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from itertools import product
 
-from orchestrator.api.admission_language import Language
+from orchestrator.api.admission_language import AdmissionCompiler
 from orchestrator.api.cel.errors import CelError
-from orchestrator.api.cel.names import escaped
+from orchestrator.api.cel.names import escape_field_name
 from orchestrator.api.cel.types import (
     BOOL,
     BYTES,
@@ -23,7 +23,7 @@ from orchestrator.api.cel.types import (
     map_of,
     object_type,
 )
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import Resource
 from orchestrator.api.schema import Type as Declared
 from orchestrator.apimachinery.encoded import Object
@@ -44,24 +44,28 @@ SCALARS = {
 """The CEL type for each ``Type.kind`` of the API schema. Kinds that are not listed can have any value."""
 
 
-def expression_warnings(policy: Object, kinds: Catalog) -> list[Object]:
+def collect_expression_warnings(policy: Object, kinds: ResourceCatalog) -> list[Object]:
     """The ``status.typeChecking.expressionWarnings`` of a policy."""
     spec = policy["spec"]
-    languages = [(each, _language(spec, kinds, each)) for each in covered_resources(spec, kinds)]
-    found = []
+    compilers = [
+        (resource, _build_typed_compiler(spec, kinds, resource)) for resource in list_covered_resources(spec, kinds)
+    ]
+    entries = []
     for position, validation in enumerate(spec.get("validations") or ()):
         for name in ("expression", "messageExpression"):
             text = validation.get(name)
-            warnings = [_warning(text, resource, each) for resource, each in languages] if text else []
+            warnings = (
+                [_find_compile_warning(text, resource, compiler) for resource, compiler in compilers] if text else []
+            )
             if any(warnings):
-                place = f"spec.validations[{position}].{name}"
-                found.append({"fieldRef": place, "warning": "\n".join(filter(None, warnings))})
-    return found
+                field_ref = f"spec.validations[{position}].{name}"
+                entries.append({"fieldRef": field_ref, "warning": "\n".join(filter(None, warnings))})
+    return entries
 
 
-def covered_resources(spec: Object, kinds: Catalog) -> list[Resource]:
+def list_covered_resources(spec: Object, kinds: ResourceCatalog) -> list[Resource]:
     """The resources that the rules name without wildcards, by group, version and kind."""
-    found: dict[tuple[str, str, str], Resource] = {}
+    resources: dict[tuple[str, str, str], Resource] = {}
     for rule in (spec.get("matchConstraints") or {}).get("resourceRules") or ():
         groups, versions = rule.get("apiGroups") or (), rule.get("apiVersions") or ()
         if "*" in groups or "*" in versions:
@@ -69,57 +73,57 @@ def covered_resources(spec: Object, kinds: Catalog) -> list[Resource]:
         plurals = [name for name in rule.get("resources") or () if "*" not in name and "/" not in name]
         for group, version, plural in product(sorted(groups), sorted(versions), sorted(plurals)):
             resource = kinds.resource(group, version, plural)
-            if resource is not None and kinds.has_type(group, version, resource.kind) and len(found) < MAX_TYPES:
-                found[group, version, resource.kind] = resource
-    return [found[key] for key in sorted(found)]
+            if resource is not None and kinds.has_type(group, version, resource.kind) and len(resources) < MAX_TYPES:
+                resources[group, version, resource.kind] = resource
+    return [resources[key] for key in sorted(resources)]
 
 
-def _language(spec: Object, kinds: Catalog, resource: Resource) -> Language:
+def _build_typed_compiler(spec: Object, kinds: ResourceCatalog, resource: Resource) -> AdmissionCompiler:
     """The CEL environment in which the policy's expressions are checked against one resource."""
-    typing = Typing()
-    found = typing.of(kinds.type(resource.group, resource.version, resource.kind), resource.kind)
-    types = {"object": found, "oldObject": found}
+    converter = CelTypeConverter()
+    resource_type = converter.convert(kinds.type(resource.group, resource.version, resource.kind), resource.kind)
+    types = {"object": resource_type, "oldObject": resource_type}
     kind = spec.get("paramKind")
     if kind:
         group, _, version = kind["apiVersion"].rpartition("/")
         if kinds.has_type(group, version, kind["kind"]):
-            types["params"] = typing.of(kinds.type(group, version, kind["kind"]), kind["kind"])
-    made = Language(bool(kind), types, typing.objects)
-    for each in spec.get("variables") or ():
-        made.declare(each["name"], each["expression"])
-    return made
+            types["params"] = converter.convert(kinds.type(group, version, kind["kind"]), kind["kind"])
+    compiler = AdmissionCompiler(bool(kind), types, converter.objects)
+    for variable in spec.get("variables") or ():
+        compiler.declare_variable(variable["name"], variable["expression"])
+    return compiler
 
 
-def _warning(text: str, resource: Resource, language: Language) -> str:
+def _find_compile_warning(text: str, resource: Resource, compiler: AdmissionCompiler) -> str:
     try:
-        language.compile(text, ())
+        compiler.compile(text, ())
     except CelError as error:
-        why = str(error).removeprefix("compilation failed: ")
-        return f"{resource.api_version}, Kind={resource.kind}: {why}\n"
+        reason = str(error).removeprefix("compilation failed: ")
+        return f"{resource.api_version}, Kind={resource.kind}: {reason}\n"
     return ""
 
 
-class Typing:
+class CelTypeConverter:
     """Converts types of the API schema to CEL types."""
 
     def __init__(self) -> None:
         self.objects: dict[str, dict[str, Type]] = {}
         """The fields of all objects, by the names of their types."""
-        self._known: dict[int, Type] = {}
+        self._converted: dict[int, Type] = {}
 
-    def of(self, declared: Declared, name: str) -> Type:
-        known = self._known.get(id(declared))
-        if known is not None:
-            return known
+    def convert(self, declared: Declared, name: str) -> Type:
+        cached = self._converted.get(id(declared))
+        if cached is not None:
+            return cached
         if declared.kind in ("list", "map"):
-            item = DYN if declared.items is None else self.of(declared.items, f"{name}.@idx")
+            item = DYN if declared.items is None else self.convert(declared.items, f"{name}.@idx")
             return list_of(item) if declared.kind == "list" else map_of(STRING, item)
         if declared.kind != "object" or not declared.fields or declared.preserve_unknown:
             return SCALARS.get(declared.kind, DYN)
         # cached before its fields are converted, because a type can contain itself
-        made = self._known[id(declared)] = object_type(name)
+        converted = self._converted[id(declared)] = object_type(name)
         self.objects[name] = fields = {}
-        for field, each in declared.fields.items():
-            if escaped(field):
-                fields[escaped(field)] = self.of(each.type, f"{name}.{field}")
-        return made
+        for field, member in declared.fields.items():
+            if escape_field_name(field):
+                fields[escape_field_name(field)] = self.convert(member.type, f"{name}.{field}")
+        return converted

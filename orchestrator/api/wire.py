@@ -7,17 +7,17 @@ from typing import Final
 DELIMITED: Final = 2
 
 
-def text(number: int, value: str) -> bytes:
+def encode_string_field(number: int, value: str) -> bytes:
     """A string field."""
-    return delimited(number, value.encode())
+    return encode_delimited_field(number, value.encode())
 
 
-def delimited(number: int, content: bytes) -> bytes:
+def encode_delimited_field(number: int, content: bytes) -> bytes:
     """A field with bytes, a string or a message."""
-    return varint(number << 3 | DELIMITED) + varint(len(content)) + content
+    return encode_varint(number << 3 | DELIMITED) + encode_varint(len(content)) + content
 
 
-def varint(value: int) -> bytes:
+def encode_varint(value: int) -> bytes:
     """Encodes ``value``, which must not be negative."""
     if value < 0x80:
         return bytes((value,))

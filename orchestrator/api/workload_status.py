@@ -9,7 +9,7 @@ from orchestrator.apimachinery.field import FieldError, Path, invalid
 _STATUS = Path("status")
 
 
-def _counts(new: Object, old: Object, *keys: str) -> tuple[Object, list[FieldError]]:
+def _validate_status_counts(new: Object, old: Object, *keys: str) -> tuple[Object, list[FieldError]]:
     """The new status, and the errors in its numbers: negative ones, and a count of collisions that went down."""
     status = new.get("status") or {}
     numbers = (*keys, "observedGeneration", "terminatingReplicas", "collisionCount")
@@ -21,36 +21,42 @@ def _counts(new: Object, old: Object, *keys: str) -> tuple[Object, list[FieldErr
     return status, errors
 
 
-def _above(status: Object, limit: str, text: str, *keys: str) -> list[FieldError]:
-    most = status.get(limit) or 0
-    return [invalid(_STATUS.child(key), status[key], text) for key in keys if (status.get(key) or 0) > most]
+def _validate_not_above(status: Object, limit: str, text: str, *keys: str) -> list[FieldError]:
+    maximum = status.get(limit) or 0
+    return [invalid(_STATUS.child(key), status[key], text) for key in keys if (status.get(key) or 0) > maximum]
 
 
-_OF_ALL = "cannot be greater than status.replicas"
+_ABOVE_REPLICAS = "cannot be greater than status.replicas"
 
 
-def check_deployment_status(new: Object, old: Object) -> list[FieldError]:
+def validate_deployment_status(new: Object, old: Object) -> list[FieldError]:
     keys = ("replicas", "updatedReplicas", "readyReplicas", "availableReplicas", "unavailableReplicas")
-    status, errors = _counts(new, old, *keys)
-    errors += _above(status, "replicas", _OF_ALL, *keys[1:4])
-    return errors + _above(status, "readyReplicas", "cannot be greater than readyReplicas", "availableReplicas")
+    status, errors = _validate_status_counts(new, old, *keys)
+    errors += _validate_not_above(status, "replicas", _ABOVE_REPLICAS, *keys[1:4])
+    return errors + _validate_not_above(
+        status, "readyReplicas", "cannot be greater than readyReplicas", "availableReplicas"
+    )
 
 
-def check_replica_set_status(new: Object, old: Object) -> list[FieldError]:
+def validate_replica_set_status(new: Object, old: Object) -> list[FieldError]:
     keys = ("replicas", "fullyLabeledReplicas", "readyReplicas", "availableReplicas")
-    status, errors = _counts(new, old, *keys)
-    errors += _above(status, "replicas", _OF_ALL, *keys[1:])
-    return errors + _above(status, "readyReplicas", "cannot be greater than readyReplicas", "availableReplicas")
+    status, errors = _validate_status_counts(new, old, *keys)
+    errors += _validate_not_above(status, "replicas", _ABOVE_REPLICAS, *keys[1:])
+    return errors + _validate_not_above(
+        status, "readyReplicas", "cannot be greater than readyReplicas", "availableReplicas"
+    )
 
 
-def check_stateful_set_status(new: Object, old: Object) -> list[FieldError]:
+def validate_stateful_set_status(new: Object, old: Object) -> list[FieldError]:
     keys = ("replicas", "readyReplicas", "currentReplicas", "updatedReplicas", "availableReplicas")
-    status, errors = _counts(new, old, *keys)
-    errors += _above(status, "replicas", _OF_ALL, *keys[1:])
-    return errors + _above(status, "readyReplicas", "cannot be greater than status.readyReplicas", "availableReplicas")
+    status, errors = _validate_status_counts(new, old, *keys)
+    errors += _validate_not_above(status, "replicas", _ABOVE_REPLICAS, *keys[1:])
+    return errors + _validate_not_above(
+        status, "readyReplicas", "cannot be greater than status.readyReplicas", "availableReplicas"
+    )
 
 
-def check_daemon_set_status(new: Object, old: Object) -> list[FieldError]:
+def validate_daemon_set_status(new: Object, old: Object) -> list[FieldError]:
     scheduled = ("currentNumberScheduled", "numberMisscheduled", "desiredNumberScheduled", "numberReady")
     counted = ("updatedNumberScheduled", "numberAvailable", "numberUnavailable")
-    return _counts(new, old, *scheduled, *counted)[1]
+    return _validate_status_counts(new, old, *scheduled, *counted)[1]

@@ -17,7 +17,7 @@ from ipaddress import (
 
 from orchestrator.apimachinery.field import FieldError, Path, invalid
 
-REMEMBERED = 4096
+CACHE_SIZE = 4096
 ADDRESS_TEXT = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
 NETWORK_TEXT = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
 _LEADING_ZEROS = re.compile(r"(?<![0-9a-fA-F:])0+(?=[0-9])")
@@ -29,11 +29,11 @@ def address_errors(path: Path, text: str, *, canonical: bool = False) -> list[Fi
     With ``canonical``, only the canonical form is valid, such as ``fe80::1``. Fields that are newer than this
     validation require that form.
     """
-    return [invalid(path, text, fault) for fault in _address_faults(text, canonical)]
+    return [invalid(path, text, message) for message in _check_address(text, canonical)]
 
 
 def network_errors(path: Path, text: str, *, canonical: bool = False) -> list[FieldError]:
-    return [invalid(path, text, fault) for fault in _network_faults(text, canonical)]
+    return [invalid(path, text, message) for message in _check_network(text, canonical)]
 
 
 def endpoint_errors(path: Path, text: str) -> list[FieldError]:
@@ -41,68 +41,68 @@ def endpoint_errors(path: Path, text: str) -> list[FieldError]:
 
     Upstream refuses loopback addresses too, but in Podium a pod may have one.
     """
-    return [invalid(path, text, fault) for fault in _endpoint_faults(text)]
+    return [invalid(path, text, message) for message in _check_endpoint_address(text)]
 
 
-def parsed_network(text: str) -> IPv4Network | IPv6Network | None:
+def parse_network(text: str) -> IPv4Network | IPv6Network | None:
     try:
         return ip_network(text, strict=False) if "/" in text else None
     except ValueError:
         return None
 
 
-def networks_of(text: str) -> tuple[IPv4Network | IPv6Network, ...]:
+def parse_networks(text: str) -> tuple[IPv4Network | IPv6Network, ...]:
     """Parses one network, or two separated by a comma (one of each IP family). Raises ``ValueError``."""
-    return tuple(ip_network(one.strip()) for one in text.split(","))
+    return tuple(ip_network(cidr.strip()) for cidr in text.split(","))
 
 
-def pool_of(text: str) -> tuple[IPv4Network, ...]:
+def parse_address_pool(text: str) -> tuple[IPv4Network, ...]:
     """Parses a comma-separated list of IPv4 networks, single addresses and ranges (``FIRST-LAST``).
 
     Raises ``ValueError``.
     """
-    found: list[IPv4Network] = []
-    for one in text.split(","):
-        first, dash, last = one.partition("-")
+    networks: list[IPv4Network] = []
+    for entry in text.split(","):
+        first, dash, last = entry.partition("-")
         if dash:
-            found += summarize_address_range(IPv4Address(first.strip()), IPv4Address(last.strip()))
+            networks += summarize_address_range(IPv4Address(first.strip()), IPv4Address(last.strip()))
         else:
-            found.append(IPv4Network(first.strip()))
-    return tuple(collapse_addresses(found))
+            networks.append(IPv4Network(first.strip()))
+    return tuple(collapse_addresses(networks))
 
 
-def in_url(address: str) -> str:
+def format_url_host(address: str) -> str:
     """The address as the host part of a URL: an IPv6 address gets brackets."""
     return f"[{address}]" if ":" in address else address
 
 
-def _parsed(text: str) -> IPv4Address | IPv6Address | None:
+def _parse_address(text: str) -> IPv4Address | IPv6Address | None:
     try:
         return ip_address(text) if "%" not in text else None
     except ValueError:
         return None
 
 
-@lru_cache(REMEMBERED)
-def _address_faults(text: str, canonical: bool) -> tuple[str, ...]:
-    address = _parsed(text)
+@lru_cache(CACHE_SIZE)
+def _check_address(text: str, canonical: bool) -> tuple[str, ...]:
+    address = _parse_address(text)
     if address is None:
-        return ("must not have leading 0s" if _parsed(_LEADING_ZEROS.sub("", text)) else ADDRESS_TEXT,)
+        return ("must not have leading 0s" if _parse_address(_LEADING_ZEROS.sub("", text)) else ADDRESS_TEXT,)
     if isinstance(address, IPv6Address) and address.ipv4_mapped:
         return ("must not be an IPv4-mapped IPv6 address",)
     return (f'must be in canonical form ("{address}")',) if canonical and str(address) != text else ()
 
 
-@lru_cache(REMEMBERED)
-def _network_faults(text: str, canonical: bool) -> tuple[str, ...]:
-    network = parsed_network(text)
+@lru_cache(CACHE_SIZE)
+def _check_network(text: str, canonical: bool) -> tuple[str, ...]:
+    network = parse_network(text)
     head, _, length = text.partition("/")
     if network is None or not length.isdecimal():
-        zeros = parsed_network(_LEADING_ZEROS.sub("", text)) is not None and length.isdecimal()
+        zeros = parse_network(_LEADING_ZEROS.sub("", text)) is not None and length.isdecimal()
         return ("must not have leading 0s in IP or prefix length" if zeros else NETWORK_TEXT,)
     if length != str(network.prefixlen):
         return ("must not have leading 0s in IP or prefix length",)
-    address = _parsed(head)
+    address = _parse_address(head)
     if isinstance(address, IPv6Address) and address.ipv4_mapped:
         return ("must not have an IPv4-mapped IPv6 address",)
     if address != network.network_address:
@@ -110,9 +110,9 @@ def _network_faults(text: str, canonical: bool) -> tuple[str, ...]:
     return (f'must be in canonical form ("{network}")',) if canonical and str(network) != text else ()
 
 
-@lru_cache(REMEMBERED)
-def _endpoint_faults(text: str) -> tuple[str, ...]:
-    address = _parsed(text)
+@lru_cache(CACHE_SIZE)
+def _check_endpoint_address(text: str) -> tuple[str, ...]:
+    address = _parse_address(text)
     if address is None:
         return ()
     if address.is_unspecified:

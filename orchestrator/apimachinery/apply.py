@@ -17,15 +17,15 @@ from orchestrator.apimachinery.field_sets import (
     MEMBER,
     FieldSet,
     difference,
+    format_path,
     intersection,
-    path_text,
-    paths,
+    iter_member_paths,
+    remove_subtrees,
     union,
-    without,
 )
-from orchestrator.apimachinery.layouts import layout
+from orchestrator.apimachinery.layouts import get_layout
 from orchestrator.apimachinery.leaf import ABSENT, Layout, LayoutError
-from orchestrator.apimachinery.misfits import misfit_text
+from orchestrator.apimachinery.misfits import describe_type_mismatches
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.shapes import Shape
 from orchestrator.apimachinery.timestamps import parse_time, rfc3339
@@ -58,7 +58,7 @@ _STRIPPED: FieldSet = {
 }
 
 
-class Entry(msgspec.Struct, frozen=True):
+class ManagedFieldsEntry(msgspec.Struct, frozen=True):
     """An entry of ``metadata.managedFields``: the fields that one manager owns."""
 
     manager: str
@@ -74,13 +74,13 @@ class Entry(msgspec.Struct, frozen=True):
         return self.manager, self.operation, self.version if self.operation == "Update" else "", self.subresource
 
 
-_Entries = dict[tuple[str, str, str, str], Entry]
+_Entries = dict[tuple[str, str, str, str], ManagedFieldsEntry]
 
 
-def update_managed(
+def update_managed_fields(
     live: Object | None,
     new: Object,
-    type: Shape,
+    shape: Shape,
     manager: str,
     *,
     version: str,
@@ -95,48 +95,48 @@ def update_managed(
     to a subresource. An object without entries stays untracked until the next apply. A change to a list that has an
     element without a key cannot be tracked, and leaves the entries of ``live`` as they are.
     """
-    entries = _entries_of_update(live, new, subresource)
+    entries = _select_entries_for_update(live, new, subresource)
     if live is not None and not entries:
         return []
     try:
-        changed, removed = _compared(live, new, type, RESET_MAIN if reset is None else reset)
+        changed, removed = _diff_fields(live, new, shape, RESET_MAIN if reset is None else reset)
     except LayoutError:
         return [] if live is None else list(live["metadata"].get("managedFields") or ())
     if not changed and not removed:
-        return _encoded(entries)
-    mine = Entry(manager or "unknown", "Update", version, subresource, changed, rfc3339(now))
+        return _encode_entries(entries)
+    own_entry = ManagedFieldsEntry(manager or "unknown", "Update", version, subresource, changed, rfc3339(now))
     for identity, entry in list(entries.items()):
-        others = entry.fields if identity == mine.identity else difference(entry.fields, changed)
-        _put(entries, identity, entry, difference(others, removed))
+        retained = entry.fields if identity == own_entry.identity else difference(entry.fields, changed)
+        _set_entry_fields(entries, identity, entry, difference(retained, removed))
     if changed:
-        before = entries.get(mine.identity)
+        before = entries.get(own_entry.identity)
         fields = union(before.fields, changed) if before is not None else changed
-        entries[mine.identity] = msgspec.structs.replace(mine, fields=fields)
-        _merge_ancient(entries)
-    return _encoded(entries)
+        entries[own_entry.identity] = msgspec.structs.replace(own_entry, fields=fields)
+        _merge_oldest_updates(entries)
+    return _encode_entries(entries)
 
 
-def _entries_of_update(live: Object | None, new: Object, subresource: str) -> _Entries:
+def _select_entries_for_update(live: Object | None, new: Object, subresource: str) -> _Entries:
     listed = new.get("metadata", {}).get("managedFields")
     if live is None:
-        return _decoded(listed)
+        return _decode_entries(listed)
     if subresource:
-        return _decoded(live["metadata"].get("managedFields"))
+        return _decode_entries(live["metadata"].get("managedFields"))
     if listed is not None and (not listed or listed == [{}]):
         return {}
-    return _decoded(listed) or _decoded(live["metadata"].get("managedFields"))
+    return _decode_entries(listed) or _decode_entries(live["metadata"].get("managedFields"))
 
 
-def _compared(live: Object | None, new: Object, type: Shape, reset: FieldSet) -> tuple[FieldSet, FieldSet]:
-    compiled = layout(type, not type.structural)
-    changed, removed = compiled.compare(_bare(live or {}), _bare(new))
-    return without(changed or {}, reset), without(removed or {}, reset)
+def _diff_fields(live: Object | None, new: Object, shape: Shape, reset: FieldSet) -> tuple[FieldSet, FieldSet]:
+    compiled = get_layout(shape, not shape.structural)
+    changed, removed = compiled.compare(_strip_untracked_fields(live or {}), _strip_untracked_fields(new))
+    return remove_subtrees(changed or {}, reset), remove_subtrees(removed or {}, reset)
 
 
 _UNTRACKED = frozenset(key[2:] for key in _STRIPPED["f:metadata"] if key != ".")
 
 
-def _bare(obj: Object) -> Object:
+def _strip_untracked_fields(obj: Object) -> Object:
     """The object without the fields that no manager can own, so that they are not compared."""
     bare = {key: value for key, value in obj.items() if key not in ("apiVersion", "kind")}
     bare["metadata"] = {key: value for key, value in obj.get("metadata", {}).items() if key not in _UNTRACKED}
@@ -146,7 +146,7 @@ def _bare(obj: Object) -> Object:
 def apply(
     live: Object | None,
     applied: Object,
-    type: Shape,
+    shape: Shape,
     manager: str,
     *,
     force: bool,
@@ -169,181 +169,200 @@ def apply(
             f"Specified patch version: {applied.get('apiVersion', '')}, expected: {version}"
         )
         raise errors.bad_request(text)
-    base = live if live is not None else _empty(applied)
-    operation = _Apply(base, applied, type, reset, now, version)
-    entries = operation.entries(live)
-    me = Entry(manager or "unknown", "Apply", version, subresource, operation.owned(), rfc3339(now))
+    base = live if live is not None else _build_empty_object(applied)
+    operation = _ApplyOperation(base, applied, shape, reset, now, version)
+    entries = operation.load_entries(live)
+    own_entry = ManagedFieldsEntry(
+        manager or "unknown", "Apply", version, subresource, operation.collect_applied_fields(), rfc3339(now)
+    )
     try:
-        return operation.run(me, dict(entries), force)
+        return operation.run(own_entry, dict(entries), force)
     except LayoutError as error:
-        raise errors.bad_request(f"{operation.failed('live')}: {misfit_text(operation.live, type) or error}") from None
+        raise errors.bad_request(
+            f"{operation.format_failure('live')}: {describe_type_mismatches(operation.live, shape) or error}"
+        ) from None
     except errors.StatusError as conflict:
         if force or manager != "kubectl" or conflict.reason != "Conflict":
             raise
-        return operation.run_migrating(me, entries, conflict)
+        return operation.run_migrating(own_entry, entries, conflict)
 
 
-def _empty(applied: Object) -> Object:
+def _build_empty_object(applied: Object) -> Object:
     meta = applied.get("metadata", {})
-    kept = {key: meta[key] for key in ("name", "namespace") if key in meta}
-    return {"apiVersion": applied["apiVersion"], "kind": applied["kind"], "metadata": kept}
+    metadata = {key: meta[key] for key in ("name", "namespace") if key in meta}
+    return {"apiVersion": applied["apiVersion"], "kind": applied["kind"], "metadata": metadata}
 
 
-class _Apply:
+class _ApplyOperation:
     """One apply operation: merges the object, removes abandoned fields and updates the managers' entries."""
 
     def __init__(
         self, live: Object, applied: Object, type: Shape, reset: FieldSet | None, now: float, version: str
     ) -> None:
-        self.live = _without_managed(live)
+        self.live = _strip_managed_fields(live)
         self.applied = applied
         self.type = type
-        self.layout: Layout = layout(type, not type.structural)
+        self.layout: Layout = get_layout(type, not type.structural)
         self.reset = RESET_MAIN if reset is None else reset
         self.now = now
         self.version = version
 
-    def entries(self, live: Object | None) -> _Entries:
+    def load_entries(self, live: Object | None) -> _Entries:
         """The entries of the live object. If it has none, a single entry that owns all its fields."""
-        entries = _decoded((live or {}).get("metadata", {}).get("managedFields"))
+        entries = _decode_entries((live or {}).get("metadata", {}).get("managedFields"))
         if entries or live is None:
             return entries
-        listed = update_managed(None, self.live, self.type, BEFORE_APPLY, version=self.version, now=self.now)
-        return _decoded(listed)
+        listed = update_managed_fields(None, self.live, self.type, BEFORE_APPLY, version=self.version, now=self.now)
+        return _decode_entries(listed)
 
-    def owned(self) -> FieldSet:
+    def collect_applied_fields(self) -> FieldSet:
         try:
-            fields = self.layout.owned(self.applied, "")
+            fields = self.layout.owned_fields(self.applied, "")
         except LayoutError as error:
-            raise errors.bad_request(f"{self.failed('patch')}: {error}") from None
-        return without(fields, self.reset)
+            raise errors.bad_request(f"{self.format_failure('patch')}: {error}") from None
+        return remove_subtrees(fields, self.reset)
 
-    def failed(self, which: Literal["patch", "live"]) -> str:
+    def format_failure(self, which: Literal["patch", "live"]) -> str:
         meta = (self.applied if which == "patch" else self.live).get("metadata", {})
         version, kind = self.applied.get("apiVersion", ""), self.applied.get("kind", "")
         version = version if "/" in version else f"/{version}"
         place = f"{meta.get('namespace', '')}/{meta.get('name', '')}; {version}, Kind={kind}"
         return f"failed to create typed {which} object ({place})"
 
-    def run(self, me: Entry, entries: _Entries, force: bool) -> Object:
-        before = entries.get(me.identity)
-        entries[me.identity] = me
+    def run(self, own_entry: ManagedFieldsEntry, entries: _Entries, force: bool) -> Object:
+        before = entries.get(own_entry.identity)
+        entries[own_entry.identity] = own_entry
         new = self.layout.merge(self.live, self.applied)
         if before is not None and before.fields:
-            new = self._pruned(new, before.fields, entries)
-        changed, removed = _compared(self.live, new, self.type, self.reset)
-        self._take(me, entries, changed, removed, force)
-        _put(entries, me.identity, me, difference(me.fields, _STRIPPED))
-        if not changed and not removed and new == self.live and me.identity in entries:
+            new = self._prune_abandoned_fields(new, before.fields, entries)
+        changed, removed = _diff_fields(self.live, new, self.type, self.reset)
+        self._take_ownership(own_entry, entries, changed, removed, force)
+        _set_entry_fields(entries, own_entry.identity, own_entry, difference(own_entry.fields, _STRIPPED))
+        if not changed and not removed and new == self.live and own_entry.identity in entries:
             time = "" if before is None else before.time  # only an apply that changes the object has a time
-            entries[me.identity] = msgspec.structs.replace(entries[me.identity], time=time)
+            entries[own_entry.identity] = msgspec.structs.replace(entries[own_entry.identity], time=time)
         result = dict(new)
         result["metadata"] = dict(new.get("metadata") or {})
-        listed = _encoded(entries)
+        listed = _encode_entries(entries)
         if listed:
             result["metadata"]["managedFields"] = listed
         return result
 
-    def _pruned(self, merged: Object, before: FieldSet, entries: _Entries) -> Object:
-        """``merged`` without the fields of the manager's previous apply that no manager owns any more."""
-        named = self.layout.named
+    def _prune_abandoned_fields(self, merged: Object, before: FieldSet, entries: _Entries) -> Object:
+        """Returns ``merged`` without the fields of the manager's previous apply that no manager owns any more."""
+        named = self.layout.add_declared_parents
         claimed: FieldSet = {}
         for entry in entries.values():
             claimed = union(claimed, entry.fields)
-        everything = named(self.layout.owned(merged, None))
+        everything = named(self.layout.owned_fields(merged, None))
         rest = self.layout.remove(merged, named(before))
-        kept = {} if rest is ABSENT else named(self.layout.owned(rest, None))
-        gone = difference(everything, union(kept, named(claimed)))
-        pruned = self.layout.remove(merged, gone)
-        left = {} if pruned is ABSENT else named(self.layout.owned(pruned, None))
-        gone = intersection(difference(everything, left), named(before))
-        result = self.layout.remove(merged, gone)
+        retained = {} if rest is ABSENT else named(self.layout.owned_fields(rest, None))
+        abandoned = difference(everything, union(retained, named(claimed)))
+        pruned = self.layout.remove(merged, abandoned)
+        remaining = {} if pruned is ABSENT else named(self.layout.owned_fields(pruned, None))
+        abandoned = intersection(difference(everything, remaining), named(before))
+        result = self.layout.remove(merged, abandoned)
         return {} if result is ABSENT else result
 
-    def _take(self, me: Entry, entries: _Entries, changed: FieldSet, removed: FieldSet, force: bool) -> None:
+    def _take_ownership(
+        self, own_entry: ManagedFieldsEntry, entries: _Entries, changed: FieldSet, removed: FieldSet, force: bool
+    ) -> None:
         """Remove the changed fields from all other managers. Raises a conflict if they own any, unless forced."""
         conflicts: dict[tuple[str, str, str, str], FieldSet] = {}
         for identity, entry in entries.items():
-            if identity != me.identity and (both := intersection(entry.fields, changed)):
-                conflicts[identity] = both
+            if identity != own_entry.identity and (overlap := intersection(entry.fields, changed)):
+                conflicts[identity] = overlap
         if conflicts and not force:
-            raise _conflict([(entries[identity], fields) for identity, fields in conflicts.items()])
+            raise _build_conflict_error([(entries[identity], fields) for identity, fields in conflicts.items()])
         for identity, entry in list(entries.items()):
-            if identity == me.identity:
+            if identity == own_entry.identity:
                 continue
             fields = difference(entry.fields, conflicts.get(identity, MEMBER))
-            _put(entries, identity, entry, difference(fields, removed))
+            _set_entry_fields(entries, identity, entry, difference(fields, removed))
 
-    def run_migrating(self, me: Entry, entries: _Entries, conflict: errors.StatusError) -> Object:
+    def run_migrating(self, own_entry: ManagedFieldsEntry, entries: _Entries, conflict: errors.StatusError) -> Object:
         """Apply for kubectl users who switch from client-side apply: fields that it had set do not conflict."""
-        allowed = self._last_applied()
+        allowed = self._read_last_applied_fields()
         if allowed is None:
             raise conflict
-        changed, _ = _compared(self.live, self.layout.merge(self.live, self.applied), self.type, self.reset)
-        left = [
+        changed, _ = _diff_fields(self.live, self.layout.merge(self.live, self.applied), self.type, self.reset)
+        conflicts = [
             (entry, rest)
             for identity, entry in entries.items()
-            if identity != me.identity and (rest := difference(intersection(entry.fields, changed), allowed))
+            if identity != own_entry.identity and (rest := difference(intersection(entry.fields, changed), allowed))
         ]
-        if left:
-            raise _conflict(left)
-        return self.run(me, dict(entries), True)
+        if conflicts:
+            raise _build_conflict_error(conflicts)
+        return self.run(own_entry, dict(entries), True)
 
-    def _last_applied(self) -> FieldSet | None:
+    def _read_last_applied_fields(self) -> FieldSet | None:
         """The fields of the last-applied annotation whose values have not changed since."""
         text = (self.live.get("metadata", {}).get("annotations") or {}).get(LAST_APPLIED)
         try:
             last = orjson.loads(text or "")
             if last.get("apiVersion") != self.version:
                 return None
-            owned = self.layout.owned(last, None)
+            owned = self.layout.owned_fields(last, None)
         except (ValueError, AttributeError):
             return None
         changed, removed = self.layout.compare(last, self.live)
         return difference(difference(owned, changed or MEMBER), removed or MEMBER)
 
 
-def _without_managed(obj: Object) -> Object:
+def _strip_managed_fields(obj: Object) -> Object:
     meta = obj.get("metadata", {})
     if "managedFields" not in meta:
         return obj
     return {**obj, "metadata": {key: value for key, value in meta.items() if key != "managedFields"}}
 
 
-def _put(entries: _Entries, identity: tuple[str, str, str, str], entry: Entry, fields: FieldSet) -> None:
+def _set_entry_fields(
+    entries: _Entries, identity: tuple[str, str, str, str], entry: ManagedFieldsEntry, fields: FieldSet
+) -> None:
     if not fields:
         entries.pop(identity, None)
     elif fields is not entry.fields:
         entries[identity] = msgspec.structs.replace(entry, fields=fields)
 
 
-def _decoded(listed: list[Object] | None) -> _Entries:
+def _decode_entries(raw_entries: list[Object] | None) -> _Entries:
     """Entries by identity. As upstream, one malformed entry discards all."""
     entries: _Entries = {}
-    for each in listed or ():
-        operation, version = each.get("operation"), each.get("apiVersion")
-        if operation not in ("Apply", "Update") or not version or each.get("fieldsType") != "FieldsV1":
+    for raw_entry in raw_entries or ():
+        operation, version = raw_entry.get("operation"), raw_entry.get("apiVersion")
+        if operation not in ("Apply", "Update") or not version or raw_entry.get("fieldsType") != "FieldsV1":
             return {}
-        fields = each.get("fieldsV1") or {}
-        entry = Entry(
-            each.get("manager", ""), operation, version, each.get("subresource", ""), fields, each.get("time", "")
+        fields = raw_entry.get("fieldsV1") or {}
+        entry = ManagedFieldsEntry(
+            raw_entry.get("manager", ""),
+            operation,
+            version,
+            raw_entry.get("subresource", ""),
+            fields,
+            raw_entry.get("time", ""),
         )
         entries[entry.identity] = entry
     return entries
 
 
-def _encoded(entries: _Entries) -> list[Object]:
+def _encode_entries(entries: _Entries) -> list[Object]:
     """The list for ``metadata.managedFields``: Apply entries first, then by time, manager, version, subresource."""
     if len(entries) == 1:
-        return [_encoded_entry(entry) for entry in entries.values()]
+        return [_encode_entry(entry) for entry in entries.values()]
     ordered = sorted(
         entries.values(),
-        key=lambda entry: (entry.operation, _seconds(entry.time), entry.manager, entry.version, entry.subresource),
+        key=lambda entry: (
+            entry.operation,
+            _parse_entry_time(entry.time),
+            entry.manager,
+            entry.version,
+            entry.subresource,
+        ),
     )
-    return [_encoded_entry(entry) for entry in ordered]
+    return [_encode_entry(entry) for entry in ordered]
 
 
-def _encoded_entry(entry: Entry) -> Object:
+def _encode_entry(entry: ManagedFieldsEntry) -> Object:
     result: Object = {"manager": entry.manager, "operation": entry.operation, "apiVersion": entry.version}
     if entry.time:
         result["time"] = entry.time
@@ -354,21 +373,21 @@ def _encoded_entry(entry: Entry) -> Object:
     return result
 
 
-def _seconds(time: str) -> float:
+def _parse_entry_time(time: str) -> float:
     try:
         return parse_time(time) // 1 if time else 0.0
     except ValueError:
         return 0.0
 
 
-def _merge_ancient(entries: _Entries) -> None:
+def _merge_oldest_updates(entries: _Entries) -> None:
     """Keep at most ``MAX_UPDATE_MANAGERS`` Update entries: merge the oldest into one entry per API version."""
     updates = [entry for entry in entries.values() if entry.operation == "Update"]
     excess = len(updates) - MAX_UPDATE_MANAGERS
     if excess <= 0:
         return
-    updates.sort(key=lambda entry: (_seconds(entry.time), entry.identity))
-    first: dict[str, Entry] = {}
+    updates.sort(key=lambda entry: (_parse_entry_time(entry.time), entry.identity))
+    first: dict[str, ManagedFieldsEntry] = {}
     for entry in updates:
         if excess <= 0:
             return
@@ -379,24 +398,24 @@ def _merge_ancient(entries: _Entries) -> None:
         entries.pop(bucket.identity, None)
         entries.pop(entry.identity, None)
         fields = union(bucket.fields, entry.fields)
-        merged = Entry(ANCIENT, "Update", entry.version, "", fields, entry.time)
-        known = entries.get(merged.identity)
-        if known is not None:
-            merged = msgspec.structs.replace(merged, fields=union(known.fields, fields))
+        merged = ManagedFieldsEntry(ANCIENT, "Update", entry.version, "", fields, entry.time)
+        existing = entries.get(merged.identity)
+        if existing is not None:
+            merged = msgspec.structs.replace(merged, fields=union(existing.fields, fields))
         entries[merged.identity] = first[entry.version] = merged
         excess -= 1
 
 
-def _conflict(conflicts: list[tuple[Entry, FieldSet]]) -> errors.StatusError:
+def _build_conflict_error(conflicts: list[tuple[ManagedFieldsEntry, FieldSet]]) -> errors.StatusError:
     causes: list[Object] = []
     lines: list[str] = []
-    for entry, fields in sorted(conflicts, key=lambda pair: _conflict_order(pair[0])):
-        who = _manager_text(entry)
-        lines.append(f"conflicts with {who}:")
-        for path in paths(fields):
-            text = path_text(path)
+    for entry, fields in sorted(conflicts, key=lambda pair: _conflict_sort_key(pair[0])):
+        manager_text = _format_manager(entry)
+        lines.append(f"conflicts with {manager_text}:")
+        for path in iter_member_paths(fields):
+            text = format_path(path)
             lines.append(f"- {text}")
-            causes.append({"reason": "FieldManagerConflict", "message": f"conflict with {who}", "field": text})
+            causes.append({"reason": "FieldManagerConflict", "message": f"conflict with {manager_text}", "field": text})
     if len(causes) == 1:
         message = f"Apply failed with 1 conflict: {causes[0]['message']}: {causes[0]['field']}"
     else:
@@ -405,13 +424,13 @@ def _conflict(conflicts: list[tuple[Entry, FieldSet]]) -> errors.StatusError:
     return errors.apply_conflict(message, causes)
 
 
-def _conflict_order(entry: Entry) -> tuple[str, str, str, bool, str]:
+def _conflict_sort_key(entry: ManagedFieldsEntry) -> tuple[str, str, str, bool, str]:
     """Upstream sorts the managers as JSON objects, in which one with a subresource precedes the one without."""
     manager, operation, version, subresource = entry.identity
     return f'{manager}"', operation, version, not subresource, subresource
 
 
-def _manager_text(entry: Entry) -> str:
+def _format_manager(entry: ManagedFieldsEntry) -> str:
     text = quote(entry.manager)
     if entry.subresource:
         text = f"{text} with subresource {quote(entry.subresource)}"

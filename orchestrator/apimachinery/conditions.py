@@ -14,8 +14,8 @@ def find(conditions: Sequence[Object], type: str) -> Object | None:
 
 
 def is_true(conditions: Sequence[Object], type: str) -> bool:
-    held = find(conditions, type)
-    return held is not None and held.get("status") == "True"
+    condition = find(conditions, type)
+    return condition is not None and condition.get("status") == "True"
 
 
 def make(type: str, status: bool | str, reason: str, message: str, now: float) -> Object:
@@ -26,20 +26,20 @@ def make(type: str, status: bool | str, reason: str, message: str, now: float) -
 def put(conditions: Sequence[Object], condition: Object) -> list[Object]:
     """Replace the condition of the same type, or append. ``lastTransitionTime`` is kept while ``status`` is the same;
     an equal condition is not written again."""
-    held = find(conditions, condition["type"])
-    if held is None:
+    existing = find(conditions, condition["type"])
+    if existing is None:
         return [*conditions, condition]
-    if _same(held, condition, ("status", "reason", "message", "observedGeneration")):
+    if _have_equal_fields(existing, condition, ("status", "reason", "message", "observedGeneration")):
         return list(conditions)
-    if held.get("status") == condition["status"] and "lastTransitionTime" in held:
-        condition = {**condition, "lastTransitionTime": held["lastTransitionTime"]}
-    return [condition if other is held else other for other in conditions]
+    if existing.get("status") == condition["status"] and "lastTransitionTime" in existing:
+        condition = {**condition, "lastTransitionTime": existing["lastTransitionTime"]}
+    return [condition if other is existing else other for other in conditions]
 
 
 def drop(conditions: Sequence[Object], type: str) -> list[Object]:
     return [condition for condition in conditions if condition.get("type") != type]
 
 
-def _same(one: Object, other: Object, names: Sequence[str]) -> bool:
+def _have_equal_fields(condition: Object, other: Object, names: Sequence[str]) -> bool:
     empty: Any = ""
-    return all(one.get(name, empty) == other.get(name, empty) for name in names)
+    return all(condition.get(name, empty) == other.get(name, empty) for name in names)

@@ -14,8 +14,8 @@ def put(obj: Object, path: Sequence[str], value: Any) -> Object:
     if len(path) == 1:
         copy[path[0]] = value
         return copy
-    below = obj.get(path[0])
-    copy[path[0]] = put(below if isinstance(below, dict) else {}, path[1:], value)
+    child = obj.get(path[0])
+    copy[path[0]] = put(child if isinstance(child, dict) else {}, path[1:], value)
     return copy
 
 
@@ -26,11 +26,11 @@ def drop(obj: Object, path: Sequence[str]) -> Object:
         return obj
     if len(path) == 1:
         return {name: value for name, value in obj.items() if name != key}
-    below = obj[key]
-    if not isinstance(below, dict):
+    child = obj[key]
+    if not isinstance(child, dict):
         return obj
-    changed = drop(below, path[1:])
-    if changed is below:
+    changed = drop(child, path[1:])
+    if changed is child:
         return obj
     copy = dict(obj)
     copy[key] = changed
@@ -46,10 +46,10 @@ def get(obj: Any, path: Sequence[str], default: Any = None) -> Any:
     return obj
 
 
-def deep(value: Any) -> Any:
+def deep_copy(value: Any) -> Any:
     """A deep copy of a JSON value, several times faster than ``copy.deepcopy``."""
     if isinstance(value, dict):
-        return {key: deep(item) if isinstance(item, (dict, list)) else item for key, item in value.items()}
+        return {key: deep_copy(item) if isinstance(item, (dict, list)) else item for key, item in value.items()}
     if isinstance(value, list):
-        return [deep(item) if isinstance(item, (dict, list)) else item for item in value]
+        return [deep_copy(item) if isinstance(item, (dict, list)) else item for item in value]
     return value

@@ -8,20 +8,20 @@ from orchestrator.apimachinery.field_sets import MEMBER, FieldSet
 from orchestrator.apimachinery.leaf import ABSENT, Layout, remove_node
 
 
-class Deduced(Layout):
+class DeducedLayout(Layout):
     """Merges maps key by key and treats every other value as a leaf."""
 
     __slots__ = ()
 
-    def added(self, value: Any) -> FieldSet:
+    def all_fields(self, value: Any) -> FieldSet:
         if not isinstance(value, dict) or not value:
             return MEMBER
-        return {".": MEMBER, **{f"f:{name}": self.added(item) for name, item in value.items()}}
+        return {".": MEMBER, **{f"f:{name}": self.all_fields(item) for name, item in value.items()}}
 
-    def owned(self, value: Any, path: str | None) -> FieldSet:
+    def owned_fields(self, value: Any, path: str | None) -> FieldSet:
         if not isinstance(value, dict):
             return MEMBER
-        return {f"f:{name}": self.added(item) for name, item in value.items()}
+        return {f"f:{name}": self.all_fields(item) for name, item in value.items()}
 
     def compare(self, old: Any, new: Any) -> tuple[FieldSet | None, FieldSet | None]:
         if not isinstance(old, dict) or not isinstance(new, dict):
@@ -30,14 +30,14 @@ class Deduced(Layout):
         removed: FieldSet = {}
         for name, item in new.items():
             if name not in old:
-                changed[f"f:{name}"] = self.added(item)
+                changed[f"f:{name}"] = self.all_fields(item)
             elif old[name] != item:
-                more, less = self.compare(old[name], item)
-                if more is not None:
-                    changed[f"f:{name}"] = more
-                if less is not None:
-                    removed[f"f:{name}"] = less
-        removed.update({f"f:{name}": self.added(item) for name, item in old.items() if name not in new})
+                child_changed, child_removed = self.compare(old[name], item)
+                if child_changed is not None:
+                    changed[f"f:{name}"] = child_changed
+                if child_removed is not None:
+                    removed[f"f:{name}"] = child_removed
+        removed.update({f"f:{name}": self.all_fields(item) for name, item in old.items() if name not in new})
         return changed or None, removed or None
 
     def merge(self, live: Any, applied: Any) -> Any:
@@ -57,4 +57,4 @@ class Deduced(Layout):
         return result or ABSENT
 
 
-DEDUCED = Deduced()
+DEDUCED = DeducedLayout()

@@ -10,7 +10,7 @@ QUIET_FIELDS = ("metadata.resourceVersion", "metadata.managedFields", "metadata.
 MAX_VALUE = 80
 
 
-def differences(before: Any, after: Any, path: str = "", *, leaves: bool = False) -> Iterator[str]:
+def describe_differences(before: Any, after: Any, path: str = "", *, leaves: bool = False) -> Iterator[str]:
     """A line such as ``status.readyReplicas: 2 -> 3`` for each field that differs.
 
     ``leaves``: a map or list that appears or disappears gets a line for each value in it, not one for the whole.
@@ -23,23 +23,23 @@ def differences(before: Any, after: Any, path: str = "", *, leaves: bool = False
         after = type(before)()
     if isinstance(before, dict) and isinstance(after, dict):
         for name in dict.fromkeys([*before, *after]):
-            below = f"{path}.{name}" if path else name
-            yield from differences(before.get(name), after.get(name), below, leaves=leaves)
+            child_path = f"{path}.{name}" if path else name
+            yield from describe_differences(before.get(name), after.get(name), child_path, leaves=leaves)
     elif isinstance(before, list) and isinstance(after, list):
-        yield from differences(_named(before), _named(after), path, leaves=leaves)
+        yield from describe_differences(_index_by_identity(before), _index_by_identity(after), path, leaves=leaves)
     else:
-        yield f"{path}: {_short(before)} -> {_short(after)}"
+        yield f"{path}: {_abbreviate_value(before)} -> {_abbreviate_value(after)}"
 
 
-def _named(items: list[Any]) -> dict[str, Any]:
+def _index_by_identity(items: list[Any]) -> dict[str, Any]:
     """A list as a dict, keyed by the type, name or uid of its items."""
     named = {}
     for number, item in enumerate(items):
-        known = [item[key] for key in ("type", "name", "uid") if key in item] if isinstance(item, dict) else []
-        named[str(known[0] if known else number)] = item
+        identifiers = [item[key] for key in ("type", "name", "uid") if key in item] if isinstance(item, dict) else []
+        named[str(identifiers[0] if identifiers else number)] = item
     return named
 
 
-def _short(value: Any) -> str:
+def _abbreviate_value(value: Any) -> str:
     text = "none" if value is None else str(value)
     return text if len(text) <= MAX_VALUE else f"{text[: MAX_VALUE - 3]}..."

@@ -15,7 +15,7 @@ UNITS_WITH_DAYS = GO_UNITS | {"d": 24 * 3600 * SECOND}
 PART = re.compile(r"([0-9]+\.?[0-9]*|\.[0-9]+)([^0-9.]*)")
 
 
-def go_duration(text: str, units: Mapping[str, int] = GO_UNITS) -> float:
+def parse_go_duration(text: str, units: Mapping[str, int] = GO_UNITS) -> float:
     """The seconds of a duration such as ``1m30s``. Raises ValueError with Go's error message."""
     seconds = sum((float(number) * unit / SECOND for number, unit in _split_duration(text, units)), 0.0)
     return -seconds if seconds and text.startswith("-") else seconds
@@ -37,7 +37,7 @@ def parse_duration_with_days(text: str) -> float:
     """
     if text != "0" and not text.startswith(("+", "-")):
         with suppress(ValueError):
-            return go_duration(text, UNITS_WITH_DAYS)
+            return parse_go_duration(text, UNITS_WITH_DAYS)
     raise ValueError(f"expected a duration such as 30s, 5m or 1h30m, found {text!r}")
 
 

@@ -21,7 +21,7 @@ EMPTY = b""
 """The encoding of a part that an object lacks, such as the status of an object without one."""
 
 
-class Encoded(msgspec.Struct, frozen=True, array_like=True, gc=False):
+class EncodedObject(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """One encoded object. ``revision`` is its resourceVersion, 0 before the commit."""
 
     metadata: bytes
@@ -34,7 +34,7 @@ class Encoded(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
     def decode(self) -> Object:
         """Decode the object to a new dict. Sets ``metadata.resourceVersion`` if the revision is known."""
-        return join(self.metadata, self.status, self.rest, self.revision)
+        return decode_parts(self.metadata, self.status, self.rest, self.revision)
 
     def decode_metadata(self) -> Object:
         metadata: Object = _decode(self.metadata)
@@ -51,14 +51,14 @@ class Encoded(msgspec.Struct, frozen=True, array_like=True, gc=False):
         return rest
 
 
-def encode(obj: Object, revision: int = 0) -> Encoded:
+def encode(obj: Object, revision: int = 0) -> EncodedObject:
     """Encode ``obj`` in three parts, without ``metadata.resourceVersion``."""
     metadata = obj.get("metadata") or {}
     if "resourceVersion" in metadata:
         metadata = {key: value for key, value in metadata.items() if key != "resourceVersion"}
     status = obj.get("status")
     rest = {key: value for key, value in obj.items() if key not in ("metadata", "status")}
-    return Encoded(_encode(metadata), EMPTY if status is None else _encode(status), _encode(rest), revision)
+    return EncodedObject(_encode(metadata), EMPTY if status is None else _encode(status), _encode(rest), revision)
 
 
 def encode_part(value: Object | None) -> bytes:
@@ -72,7 +72,7 @@ def decode_part(part: bytes) -> Object:
     return value
 
 
-def join(metadata: bytes, status: bytes, rest: bytes, revision: int) -> Object:
+def decode_parts(metadata: bytes, status: bytes, rest: bytes, revision: int) -> Object:
     """Decode three parts to an object with kubectl's key order: apiVersion, kind, metadata, spec, ..., status."""
     obj: Object = {}
     body: Object = _decode(rest)

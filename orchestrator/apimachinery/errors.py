@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, aggregate
+from orchestrator.apimachinery.field import FieldError, aggregate_errors
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.status_error import StatusError as StatusError
 
@@ -50,18 +50,18 @@ def success(group: str = "", resource: str = "", name: str = "", uid: str = "") 
     }
 
 
-def qualified(group: str, name: str) -> str:
-    """``deployments.apps``, or the name alone in the core group."""
+def qualify_name(group: str, name: str) -> str:
+    """Returns the name with its group, such as ``deployments.apps``, or the name alone in the core group."""
     return f"{name}.{group}" if group else name
 
 
-def _details(group: str, resource: str, name: str = "", **more: Any) -> Object:
+def _build_details(group: str, resource: str, name: str = "", **more: Any) -> Object:
     return {"name": name, "group": group, "kind": resource, **more}
 
 
 def not_found(group: str, resource: str, name: str) -> StatusError:
-    message = f"{qualified(group, resource)} {quote(name)} not found"
-    return status(404, "NotFound", message, _details(group, resource, name))
+    message = f"{qualify_name(group, resource)} {quote(name)} not found"
+    return status(404, "NotFound", message, _build_details(group, resource, name))
 
 
 def no_such_route() -> StatusError:
@@ -70,21 +70,21 @@ def no_such_route() -> StatusError:
 
 
 def already_exists(group: str, resource: str, name: str) -> StatusError:
-    message = f"{qualified(group, resource)} {quote(name)} already exists"
-    return status(409, "AlreadyExists", message, _details(group, resource, name))
+    message = f"{qualify_name(group, resource)} {quote(name)} already exists"
+    return status(409, "AlreadyExists", message, _build_details(group, resource, name))
 
 
 def generate_name_conflict(group: str, resource: str, name: str, retry_seconds: int = 1) -> StatusError:
     message = (
-        f"{qualified(group, resource)} {quote(name)} already exists, "
+        f"{qualify_name(group, resource)} {quote(name)} already exists, "
         "the server was not able to generate a unique name for the object"
     )
-    return status(409, "AlreadyExists", message, _details(group, resource, name, retryAfterSeconds=retry_seconds))
+    return status(409, "AlreadyExists", message, _build_details(group, resource, name, retryAfterSeconds=retry_seconds))
 
 
-def conflict(group: str, resource: str, name: str, why: str = OBJECT_MODIFIED) -> StatusError:
-    message = f"Operation cannot be fulfilled on {qualified(group, resource)} {quote(name)}: {why}"
-    return status(409, "Conflict", message, _details(group, resource, name))
+def conflict(group: str, resource: str, name: str, reason: str = OBJECT_MODIFIED) -> StatusError:
+    message = f"Operation cannot be fulfilled on {qualify_name(group, resource)} {quote(name)}: {reason}"
+    return status(409, "Conflict", message, _build_details(group, resource, name))
 
 
 def apply_conflict(message: str, causes: Sequence[Object]) -> StatusError:
@@ -94,14 +94,14 @@ def apply_conflict(message: str, causes: Sequence[Object]) -> StatusError:
 
 def invalid(group: str, kind: str, name: str, errors: Sequence[FieldError]) -> StatusError:
     """422 with one cause per field error. ``kind`` is the kind, not the resource."""
-    causes = [_cause(error) for error in errors]
-    message = f"{qualified(group, kind)} {quote(name)} is invalid"
+    causes = [_build_cause(error) for error in errors]
+    message = f"{qualify_name(group, kind)} {quote(name)} is invalid"
     if errors:
-        message = f"{message}: {aggregate(errors)}"
-    return status(422, "Invalid", message, _details(group, kind, name, causes=causes))
+        message = f"{message}: {aggregate_errors(errors)}"
+    return status(422, "Invalid", message, _build_details(group, kind, name, causes=causes))
 
 
-def _cause(error: FieldError) -> Object:
+def _build_cause(error: FieldError) -> Object:
     cause = {"reason": str(error.type), "message": error.body(), "field": error.field}
     return {key: value for key, value in cause.items() if value}
 
@@ -110,7 +110,7 @@ def bad_request(message: str) -> StatusError:
     return status(400, "BadRequest", message)
 
 
-def rejected() -> StatusError:
+def patch_rejected() -> StatusError:
     """422 without details, as upstream, for a JSON patch that does not apply."""
     return status(422, "Invalid", "the server rejected our request due to an error in our request", {})
 
@@ -119,19 +119,19 @@ def unauthorized(message: str = "Unauthorized") -> StatusError:
     return status(401, "Unauthorized", message)
 
 
-def forbidden(group: str, resource: str, name: str, why: str) -> StatusError:
+def forbidden(group: str, resource: str, name: str, reason: str) -> StatusError:
     if not resource and not group:
-        message = f"forbidden: {why}"
+        message = f"forbidden: {reason}"
     elif name:
-        message = f"{qualified(group, resource)} {quote(name)} is forbidden: {why}"
+        message = f"{qualify_name(group, resource)} {quote(name)} is forbidden: {reason}"
     else:
-        message = f"{qualified(group, resource)} is forbidden: {why}"
-    return status(403, "Forbidden", message, _details(group, resource, name))
+        message = f"{qualify_name(group, resource)} is forbidden: {reason}"
+    return status(403, "Forbidden", message, _build_details(group, resource, name))
 
 
 def method_not_allowed(group: str, resource: str, action: str) -> StatusError:
-    message = f"{action} is not supported on resources of kind {quote(qualified(group, resource))}"
-    return status(405, "MethodNotAllowed", message, _details(group, resource))
+    message = f"{action} is not supported on resources of kind {quote(qualify_name(group, resource))}"
+    return status(405, "MethodNotAllowed", message, _build_details(group, resource))
 
 
 def method_not_served() -> StatusError:
@@ -171,9 +171,9 @@ def timeout(message: str, retry_seconds: int = 0) -> StatusError:
     return status(504, "Timeout", f"Timeout: {message}", {"retryAfterSeconds": retry_seconds})
 
 
-def too_large_resource_version(asked: int, current: int, retry_seconds: int = 1) -> StatusError:
+def too_large_resource_version(requested: int, current: int, retry_seconds: int = 1) -> StatusError:
     """504 for a read at a resourceVersion that does not exist yet."""
-    message = f"Timeout: Too large resource version: {asked}, current: {current}"
+    message = f"Timeout: Too large resource version: {requested}, current: {current}"
     causes = [{"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}]
     return status(504, "Timeout", message, {"causes": causes, "retryAfterSeconds": retry_seconds})
 

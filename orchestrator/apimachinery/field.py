@@ -11,37 +11,37 @@ import msgspec
 
 from orchestrator.apimachinery.quoting import quote
 
-REMEMBERED_POSITIONS = 16
+CACHED_INDEXES = 16
 """The paths of list indexes below this number are cached, so that repeated validation allocates no objects."""
 
 
 class Path:
     """The path of a field: ``spec.containers[0].env[HOME]``. Immutable."""
 
-    __slots__ = ("_below", "_text")
+    __slots__ = ("_children", "_text")
 
     def __init__(self, *names: str) -> None:
         self._text = ".".join(names)
-        self._below: dict[str | int, Path] = {}
+        self._children: dict[str | int, Path] = {}
 
     def child(self, name: str, *more: str) -> Path:
         """The path of a field that the schema defines. It is cached, so use ``key`` for names that users choose."""
-        known = self._below.get(name) if not more else None
-        if known is not None:
-            return known
-        made = Path(self._text, name, *more) if self._text else Path(name, *more)
+        cached = self._children.get(name) if not more else None
+        if cached is not None:
+            return cached
+        child_path = Path(self._text, name, *more) if self._text else Path(name, *more)
         if not more:
-            self._below[name] = made
-        return made
+            self._children[name] = child_path
+        return child_path
 
     def index(self, position: int) -> Path:
-        known = self._below.get(position)
-        if known is not None:
-            return known
-        made = Path(f"{self._text}[{position}]")
-        if position < REMEMBERED_POSITIONS:
-            self._below[position] = made
-        return made
+        cached = self._children.get(position)
+        if cached is not None:
+            return cached
+        child_path = Path(f"{self._text}[{position}]")
+        if position < CACHED_INDEXES:
+            self._children[position] = child_path
+        return child_path
 
     def key(self, key: str) -> Path:
         return Path(f"{self._text}[{key}]")
@@ -70,7 +70,7 @@ class ErrorType(StrEnum):
     INTERNAL = "InternalError"
 
 
-_WORDS = {
+_ERROR_TYPE_TEXTS = {
     ErrorType.NOT_FOUND: "Not found",
     ErrorType.REQUIRED: "Required value",
     ErrorType.DUPLICATE: "Duplicate value",
@@ -102,9 +102,9 @@ class FieldError(msgspec.Struct, frozen=True):
     detail: str = ""
 
     def body(self) -> str:
-        text = _WORDS[self.type]
+        text = _ERROR_TYPE_TEXTS[self.type]
         if self.type not in _WITHOUT_VALUE and self.bad_value is not OMITTED:
-            text = f"{text}: {_value_text(self.bad_value)}"
+            text = f"{text}: {_format_value(self.bad_value)}"
         return f"{text}: {self.detail}" if self.detail else text
 
     def __str__(self) -> str:
@@ -115,7 +115,7 @@ _MARKUP = {ord(mark): f"\\u{ord(mark):04x}" for mark in "<>&"}
 """The HTML characters that Go's JSON encoder escapes, with their escapes."""
 
 
-def _value_text(value: Any) -> str:
+def _format_value(value: Any) -> str:
     if isinstance(value, str):
         return quote(value)
     text = json.dumps(value, separators=(",", ":"), ensure_ascii=False, default=str)
@@ -135,7 +135,7 @@ def duplicate(path: Path | str, value: Any) -> FieldError:
 
 
 def not_supported(path: Path | str, value: Any, supported: Iterable[str] = ()) -> FieldError:
-    """The message lists the supported values in the given order."""
+    """An error for a value outside an enumeration. The message lists the supported values in the given order."""
     names = ", ".join(quote(name) for name in supported)
     return FieldError(ErrorType.NOT_SUPPORTED, str(path), value, f"supported values: {names}" if names else "")
 
@@ -145,7 +145,7 @@ def forbidden(path: Path | str, detail: str) -> FieldError:
 
 
 def too_long(path: Path | str, limit: int) -> FieldError:
-    """The value has more than ``limit`` bytes; the message omits it."""
+    """An error for a value of more than ``limit`` bytes. The message omits the value."""
     unit = "byte" if limit == 1 else "bytes"
     return FieldError(ErrorType.TOO_LONG, str(path), "<value omitted>", f"may not be more than {limit} {unit}")
 
@@ -166,19 +166,19 @@ def internal(path: Path | str, detail: str) -> FieldError:
 IMMUTABLE = "field is immutable"
 
 
-def immutable(path: Path | str, new: Any, old: Any) -> list[FieldError]:
+def validate_immutable(path: Path | str, new: Any, old: Any) -> list[FieldError]:
     """An ``invalid`` error if the value changed. As in Kubernetes, an absent value equals an empty one."""
     if new == old or (not new and not old and not isinstance(new, bool) and not isinstance(old, bool)):
         return []
     return [invalid(path, new, IMMUTABLE)]
 
 
-def fixed(path: Path | str, new: Any, old: Any) -> list[FieldError]:
-    """Like ``immutable``, for the fields whose change Kubernetes reports without their value."""
-    return [invalid(path, None, IMMUTABLE)] if immutable(path, new, old) else []
+def validate_immutable_without_value(path: Path | str, new: Any, old: Any) -> list[FieldError]:
+    """Like ``validate_immutable``, for the fields whose change Kubernetes reports without their value."""
+    return [invalid(path, None, IMMUTABLE)] if validate_immutable(path, new, old) else []
 
 
-def aggregate(errors: Sequence[FieldError]) -> str:
+def aggregate_errors(errors: Sequence[FieldError]) -> str:
     """Join the messages as Kubernetes does: without duplicates, and in brackets if there are several."""
     texts = list(dict.fromkeys(str(error) for error in errors))
     return texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]"

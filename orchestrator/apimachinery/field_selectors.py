@@ -9,12 +9,12 @@ from typing import Any
 
 from orchestrator.apimachinery.selectors import SelectorError
 
-REMEMBERED = 256
+CACHE_SIZE = 256
 """The maximum number of cached selectors. Few are enough: each kubelet uses its own node's selector only once."""
 
 
 class FieldTerm:
-    """``field = value`` or ``field != value``."""
+    """One term of a field selector: ``field = value`` or ``field != value``."""
 
     __slots__ = ("equal", "field", "value")
 
@@ -44,7 +44,7 @@ class FieldSelector:
         """Whether the fields match. A missing field counts as an empty string."""
         return all((fields.get(term.field, "") == term.value) is term.equal for term in self.terms)
 
-    def exact(self) -> dict[str, str]:
+    def exact_matches(self) -> dict[str, str]:
         """The fields that must equal a value, with these values."""
         return {term.field: term.value for term in self.terms if term.equal}
 
@@ -58,23 +58,23 @@ class FieldSelector:
         return ",".join(map(str, self.terms))
 
 
-_terms = re.compile(r"(?:[^\\,]|\\.|\\$)+", re.DOTALL).findall
-_term = re.compile(r"(.*?)(!=|==|=)(.*)", re.DOTALL).fullmatch
+_split_terms = re.compile(r"(?:[^\\,]|\\.|\\$)+", re.DOTALL).findall
+_match_term = re.compile(r"(.*?)(!=|==|=)(.*)", re.DOTALL).fullmatch
 
 
-@lru_cache(REMEMBERED)
-def parse_fields(text: str) -> FieldSelector:
+@lru_cache(CACHE_SIZE)
+def parse_field_selector(text: str) -> FieldSelector:
     """Parse a field selector such as ``status.phase!=Failed,spec.nodeName=n1``. Raises ``SelectorError``."""
     terms: list[FieldTerm] = []
-    for part in sorted(_terms(text)):
-        found = _term(part)
-        if found is None:
+    for part in sorted(_split_terms(text)):
+        match = _match_term(part)
+        if match is None:
             raise SelectorError(f"invalid selector: '{text}'; can't understand '{part}'")
-        terms.append(FieldTerm(found[1], _unescape(found[3]), found[2] != "!="))
+        terms.append(FieldTerm(match[1], _unescape_value(match[3]), match[2] != "!="))
     return FieldSelector(terms)
 
 
-def _unescape(value: str) -> str:
+def _unescape_value(value: str) -> str:
     if "\\" not in value and "=" not in value:
         return value
     result: list[str] = []

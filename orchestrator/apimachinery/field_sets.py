@@ -21,28 +21,28 @@ def is_member(node: FieldSet) -> bool:
     return not node or "." in node
 
 
-def in_order(fields: FieldSet) -> FieldSet:
+def sort_field_set(fields: FieldSet) -> FieldSet:
     """The set with its keys sorted, as Kubernetes writes it: fields by name, list elements by their keys."""
     keys = sorted(fields)
     if bisect_left(keys, "k;") - bisect_left(keys, "k:") > 1:
-        keys.sort(key=_place)
-    return {key: in_order(node) if (node := fields[key]) else node for key in keys}
+        keys.sort(key=_element_sort_key)
+    return {key: sort_field_set(node) if (node := fields[key]) else node for key in keys}
 
 
-def _place(key: str) -> tuple[str, Any]:
+def _element_sort_key(key: str) -> tuple[str, Any]:
     """The sort key for a key of a field set. Numbers in the keys of list elements are compared as numbers."""
     kind, _, rest = key.partition(":")
     if kind != "k":
         return kind, rest
     values = sorted(json.loads(rest).items())
-    return kind, [(name, *_rank(value)) for name, value in values]
+    return kind, [(name, *_value_sort_key(value)) for name, value in values]
 
 
-def _rank(value: Any) -> tuple[int, Any]:
+def _value_sort_key(value: Any) -> tuple[int, Any]:
     """Numbers come first, then strings, then all other values."""
     if isinstance(value, int | float):
         return 0, value
-    return (1, value) if isinstance(value, str) else (2, _value_text(value))
+    return (1, value) if isinstance(value, str) else (2, _format_value(value))
 
 
 def union(left: FieldSet, right: FieldSet) -> FieldSet:
@@ -53,8 +53,8 @@ def union(left: FieldSet, right: FieldSet) -> FieldSet:
         return right
     result = dict(left)
     for key, node in right.items():
-        known = result.get(key)
-        result[key] = node if known is None else _union_node(known, node)
+        existing = result.get(key)
+        result[key] = node if existing is None else _union_node(existing, node)
     return result
 
 
@@ -100,8 +100,8 @@ def _difference_node(left: FieldSet, right: FieldSet) -> FieldSet | None:
     return {".": MEMBER, **rest} if member else rest
 
 
-def without(left: FieldSet, right: FieldSet) -> FieldSet:
-    """``left`` without the members of ``right`` and without all their descendants."""
+def remove_subtrees(left: FieldSet, right: FieldSet) -> FieldSet:
+    """Returns ``left`` without the members of ``right`` and without all their descendants."""
     if not left or not right:
         return left
     result: FieldSet = {}
@@ -110,7 +110,7 @@ def without(left: FieldSet, right: FieldSet) -> FieldSet:
         if other is None:
             result[key] = node
         elif not is_member(other):
-            rest = without(node, other)
+            rest = remove_subtrees(node, other)
             if rest or not node:
                 result[key] = rest
     return result
@@ -138,7 +138,7 @@ def _intersection_node(left: FieldSet, right: FieldSet) -> FieldSet | None:
     return {".": MEMBER, **children} if member else children
 
 
-def paths(fields: FieldSet, prefix: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
+def iter_member_paths(fields: FieldSet, prefix: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
     """Yield the path of every member as a tuple of keys: a node's direct members, sorted, before its deeper ones."""
     keys = sorted(key for key in fields if key != ".")
     for key in keys:
@@ -146,25 +146,25 @@ def paths(fields: FieldSet, prefix: tuple[str, ...] = ()) -> Iterator[tuple[str,
             yield (*prefix, key)
     for key in keys:
         if fields[key]:
-            yield from paths(fields[key], (*prefix, key))
+            yield from iter_member_paths(fields[key], (*prefix, key))
 
 
-def path_text(path: tuple[str, ...]) -> str:
+def format_path(path: tuple[str, ...]) -> str:
     """Format a path: ``.spec.ports[port=80,protocol="TCP"].name``."""
-    return "".join(map(_element_text, path))
+    return "".join(map(_format_path_element, path))
 
 
-def _element_text(key: str) -> str:
+def _format_path_element(key: str) -> str:
     kind, _, rest = key.partition(":")
     if kind == "f":
         return f".{rest}"
     if kind == "k":
         keys = json.loads(rest)
-        return f"[{','.join(f'{name}={_value_text(value)}' for name, value in sorted(keys.items()))}]"
+        return f"[{','.join(f'{name}={_format_value(value)}' for name, value in sorted(keys.items()))}]"
     if kind == "v":
-        return f"[={_value_text(json.loads(rest))}]"
+        return f"[={_format_value(json.loads(rest))}]"
     return f"[{rest}]"
 
 
-def _value_text(value: Any) -> str:
+def _format_value(value: Any) -> str:
     return json.dumps(value, ensure_ascii=False, separators=(",", ":"))

@@ -23,20 +23,20 @@ half a second behind still finds its revision. The generations keep about ``MAX_
 
 
 @lru_cache(MAX_PARTS)
-def cached(part: bytes) -> bytes:
-    """The cache behind ``interned``, for parts of at least ``MIN_BYTES``."""
+def lookup_cached_part(part: bytes) -> bytes:
+    """The cache behind ``intern_part``, for parts of at least ``MIN_BYTES``."""
     return part
 
 
-def interned(part: bytes) -> bytes:
+def intern_part(part: bytes) -> bytes:
     """An equal bytes object seen recently, else ``part`` itself."""
-    return part if len(part) < MIN_BYTES else cached(part)
+    return part if len(part) < MIN_BYTES else lookup_cached_part(part)
 
 
-def forget() -> None:
+def clear_intern_caches() -> None:
     """Clear the caches, after a cluster in this process has ended or while the process is idle. They refill on use."""
-    cached.cache_clear()
-    _recent.forget()
+    lookup_cached_part.cache_clear()
+    _recent.clear_caches()
 
 
 class _RecentRevisions:
@@ -53,40 +53,42 @@ class _RecentRevisions:
         self._old: dict[int, tuple[bytes, ...]] = {}
 
     def find(self, revision: int, parts: tuple[bytes, ...]) -> tuple[bytes, ...] | None:
-        found = self._young.get(revision) or self._old.get(revision)
-        return found if found == parts else None
+        stored_parts = self._young.get(revision) or self._old.get(revision)
+        return stored_parts if stored_parts == parts else None
 
-    def keep(self, revision: int, parts: tuple[bytes, ...]) -> None:
+    def store(self, revision: int, parts: tuple[bytes, ...]) -> None:
         if len(self._young) >= MAX_REVISIONS:
             self._old, self._young = self._young, {}
         self._young[revision] = parts
 
-    def forget(self) -> None:
+    def clear_caches(self) -> None:
         self._old, self._young = {}, {}
 
 
 _recent = _RecentRevisions()
 
 
-def interned_at(revision: int, parts: tuple[bytes, ...], before: Sequence[bytes] = ()) -> tuple[bytes, ...]:
+def intern_revision(revision: int, parts: tuple[bytes, ...], before: Sequence[bytes] = ()) -> tuple[bytes, ...]:
     """Intern each part of an object at ``revision``. ``before``: its parts at the previous revision, most of them equal
     and then reused without a lookup."""
-    found = _recent.find(revision, parts)
-    if found is None:
-        held = before or (b"",) * len(parts)
-        pairs = zip(held, parts, strict=True)
-        # ``interned`` is inlined here, which saves a function call for each part.
-        found = tuple([old if old == part else part if len(part) < MIN_BYTES else cached(part) for old, part in pairs])
-        _recent.keep(revision, found)
-    return found
+    shared_parts = _recent.find(revision, parts)
+    if shared_parts is None:
+        previous_parts = before or (b"",) * len(parts)
+        pairs = zip(previous_parts, parts, strict=True)
+        # ``intern_part`` is inlined here, which saves a function call for each part.
+        shared_parts = tuple(
+            [old if old == part else part if len(part) < MIN_BYTES else lookup_cached_part(part) for old, part in pairs]
+        )
+        _recent.store(revision, shared_parts)
+    return shared_parts
 
 
 @lru_cache(MAX_LABELS)
-def _labels(*names_and_values: str) -> dict[str, str]:
+def _build_shared_labels(*names_and_values: str) -> dict[str, str]:
     half = len(names_and_values) // 2
     return dict(zip(names_and_values[:half], names_and_values[half:], strict=True))
 
 
-def interned_labels(labels: dict[str, str]) -> dict[str, str]:
+def intern_labels(labels: dict[str, str]) -> dict[str, str]:
     """One shared, read-only dict for equal labels."""
-    return _labels(*labels, *labels.values())
+    return _build_shared_labels(*labels, *labels.values())

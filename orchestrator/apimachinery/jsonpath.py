@@ -31,9 +31,9 @@ _COMPARE: dict[str, Callable[[Any, Any], bool]] = {
 
 def render(template: str, obj: Any) -> str:
     """Render the template for ``obj``. Raises ``PathError`` for an invalid template."""
-    nodes, rest = _nodes(_pieces(template), 0, inside=False)
-    assert rest == len(_pieces(template))
-    return "".join(_write(nodes, obj))
+    nodes, consumed = _parse_nodes(_split_template(template), 0, in_range=False)
+    assert consumed == len(_split_template(template))
+    return "".join(_render_nodes(nodes, obj))
 
 
 def find(path: str, obj: Any) -> list[Any]:
@@ -41,10 +41,10 @@ def find(path: str, obj: Any) -> list[Any]:
     text = path.strip()
     if text.startswith("{") and text.endswith("}"):
         text = text[1:-1].strip()
-    return list(_walk(_steps(text if text.startswith((".", "[", "$", "@")) else f".{text}"), obj))
+    return list(_evaluate_steps(_parse_steps(text if text.startswith((".", "[", "$", "@")) else f".{text}"), obj))
 
 
-def text(value: Any) -> str:
+def format_value(value: Any) -> str:
     if isinstance(value, str):
         return value
     return json.dumps(value, separators=(",", ":"), ensure_ascii=False) if value is not None else ""
@@ -54,28 +54,28 @@ class PathError(ValueError):
     """An invalid template or path; the message is one line."""
 
 
-def _wrong(what: str) -> PathError:
-    return PathError(f"jsonpath: {what}")
+def _build_path_error(message: str) -> PathError:
+    return PathError(f"jsonpath: {message}")
 
 
-def _pieces(template: str) -> list[tuple[bool, str]]:
+def _split_template(template: str) -> list[tuple[bool, str]]:
     """Split a template into (is it an expression, text). Braces inside quotes do not end an expression."""
-    found: list[tuple[bool, str]] = []
+    segments: list[tuple[bool, str]] = []
     rest = template
     while rest:
         start = rest.find("{")
         if start < 0:
-            found.append((False, rest))
+            segments.append((False, rest))
             break
         if start:
-            found.append((False, rest[:start]))
-        end = _closing(rest, start)
-        found.append((True, rest[start + 1 : end].strip()))
+            segments.append((False, rest[:start]))
+        end = _find_closing_brace(rest, start)
+        segments.append((True, rest[start + 1 : end].strip()))
         rest = rest[end + 1 :]
-    return found
+    return segments
 
 
-def _closing(text: str, start: int) -> int:
+def _find_closing_brace(text: str, start: int) -> int:
     quote = ""
     index = start + 1
     while index < len(text):
@@ -89,98 +89,98 @@ def _closing(text: str, start: int) -> int:
         elif character == "}":
             return index
         index += 1
-    raise _wrong(f"expected }} after {text[start:]!r}")
+    raise _build_path_error(f"expected }} after {text[start:]!r}")
 
 
-def _nodes(pieces: Sequence[tuple[bool, str]], at: int, *, inside: bool) -> tuple[list[Node], int]:
-    found: list[Node] = []
-    while at < len(pieces):
-        expression, body = pieces[at]
-        at += 1
+def _parse_nodes(segments: Sequence[tuple[bool, str]], position: int, *, in_range: bool) -> tuple[list[Node], int]:
+    nodes: list[Node] = []
+    while position < len(segments):
+        expression, body = segments[position]
+        position += 1
         if not expression:
-            found.append(("text", body))
+            nodes.append(("text", body))
         elif body == "end":
-            if not inside:
-                raise _wrong("{end} without {range}")
-            return found, at
+            if not in_range:
+                raise _build_path_error("{end} without {range}")
+            return nodes, position
         elif body.startswith("range"):
-            children, at = _nodes(pieces, at, inside=True)
-            found.append(("range", (_steps(body[5:].strip()), children)))
+            children, position = _parse_nodes(segments, position, in_range=True)
+            nodes.append(("range", (_parse_steps(body[5:].strip()), children)))
         elif body[:1] in ("'", '"'):
-            found.append(("text", _unquoted(body)))
+            nodes.append(("text", _unquote_string(body)))
         else:
-            found.append(("path", _steps(body)))
-    if inside:
-        raise _wrong("{range} without {end}")
-    return found, at
+            nodes.append(("path", _parse_steps(body)))
+    if in_range:
+        raise _build_path_error("{range} without {end}")
+    return nodes, position
 
 
-def _unquoted(body: str) -> str:
+def _unquote_string(body: str) -> str:
     if len(body) < 2 or body[-1] != body[0]:
-        raise _wrong(f"expected a quoted text, found {body!r}")
-    return re.sub(r"\\(.)", lambda found: {"n": "\n", "t": "\t", "r": "\r"}.get(found[1], found[1]), body[1:-1])
+        raise _build_path_error(f"expected a quoted text, found {body!r}")
+    return re.sub(r"\\(.)", lambda match: {"n": "\n", "t": "\t", "r": "\r"}.get(match[1], match[1]), body[1:-1])
 
 
-def _write(nodes: Sequence[Node], obj: Any) -> Iterator[str]:
+def _render_nodes(nodes: Sequence[Node], obj: Any) -> Iterator[str]:
     for kind, value in nodes:
         if kind == "text":
             yield value
         elif kind == "path":
-            yield " ".join(text(found) for found in _walk(value, obj))
+            yield " ".join(format_value(match) for match in _evaluate_steps(value, obj))
         else:
             steps, children = value
-            for item in _walk(steps, obj):
-                yield from _write(children, item)
+            for item in _evaluate_steps(steps, obj):
+                yield from _render_nodes(children, item)
 
 
-def _walk(steps: Sequence[Step], obj: Any) -> Iterator[Any]:
+def _evaluate_steps(steps: Sequence[Step], obj: Any) -> Iterator[Any]:
     values: Iterator[Any] = iter((obj,))
     for step in steps:
-        values = _each(step, values)
+        values = _apply_step(step, values)
     return values
 
 
-def _each(step: Step, values: Iterator[Any]) -> Iterator[Any]:
+def _apply_step(step: Step, values: Iterator[Any]) -> Iterator[Any]:
     for value in values:
         yield from step(value)
 
 
-def _steps(body: str) -> list[Step]:
+def _parse_steps(body: str) -> list[Step]:
     rest = body
-    found: list[Step] = []
+    steps: list[Step] = []
     if rest[:1] in ("$", "@"):
         rest = rest[1:]
     while rest:
-        step, rest = _step(rest, first=not found)
+        step, rest = _parse_step(rest, first=not steps)
         if step is not None:
-            found.append(step)
-    return found
+            steps.append(step)
+    return steps
 
 
-def _step(rest: str, *, first: bool) -> tuple[Step | None, str]:
+def _parse_step(rest: str, *, first: bool) -> tuple[Step | None, str]:
     if rest.startswith(".."):
         name = _NAME.match(rest, 2)
         if name is None:
-            return _descendants, rest[2:]
-        return _deep(_plain(name[0])), rest[name.end() :]
+            return _iter_descendants, rest[2:]
+        return _make_recursive_step(_unescape_name(name[0])), rest[name.end() :]
     if rest == "." and first:
         return None, ""
     if rest.startswith(".["):
         return None, rest[1:]
     if rest.startswith("["):
-        end = _bracket(rest)
-        return _subscript(rest[1:end].strip()), rest[end + 1 :]
+        end = _find_closing_bracket(rest)
+        return _parse_subscript(rest[1:end].strip()), rest[end + 1 :]
     name = _NAME.match(rest, 1 if rest.startswith(".") else 0)
     if name is None or not (rest.startswith(".") or first):
-        raise _wrong(f"expected .field or [index], found {rest!r}")
-    return (_all if name[0] == "*" else _field(_plain(name[0]))), rest[name.end() :]
+        raise _build_path_error(f"expected .field or [index], found {rest!r}")
+    return (_iter_children if name[0] == "*" else _make_field_step(_unescape_name(name[0]))), rest[name.end() :]
 
 
-def _plain(name: str) -> str:
+def _unescape_name(name: str) -> str:
     return re.sub(r"\\(.)", r"\1", name)
 
 
-def _bracket(rest: str) -> int:
+def _find_closing_bracket(rest: str) -> int:
     """The index of the bracket that closes the first one in ``rest``."""
     depth, quote = 0, ""
     for index, character in enumerate(rest):
@@ -194,31 +194,31 @@ def _bracket(rest: str) -> int:
             depth -= 1
             if depth == 0:
                 return index
-    raise _wrong(f"expected ] after {rest!r}")
+    raise _build_path_error(f"expected ] after {rest!r}")
 
 
-def _subscript(inner: str) -> Step:
+def _parse_subscript(inner: str) -> Step:
     if inner == "*":
-        return _all
+        return _iter_children
     if inner.startswith("?(") and inner.endswith(")"):
-        return _filter(inner[2:-1])
+        return _make_filter_step(inner[2:-1])
     if inner[:1] in ("'", '"'):
-        names = [_plain(part[1:-1]) for part in re.findall(r"'(?:[^'\\]|\\.)*'|\"(?:[^\"\\]|\\.)*\"", inner)]
-        return _union([_field(name) for name in names])
+        names = [_unescape_name(part[1:-1]) for part in re.findall(r"'(?:[^'\\]|\\.)*'|\"(?:[^\"\\]|\\.)*\"", inner)]
+        return _make_union_step([_make_field_step(name) for name in names])
     steps = []
     for part in inner.split(","):
         part = part.strip()
         sliced = _SLICE.fullmatch(part)
         if sliced is not None:
-            steps.append(_slice(*(int(bound) if bound else None for bound in sliced.groups())))
+            steps.append(_make_slice_step(*(int(bound) if bound else None for bound in sliced.groups())))
         elif re.fullmatch(r"-?\d+", part):
-            steps.append(_index(int(part)))
+            steps.append(_make_index_step(int(part)))
         else:
-            raise _wrong(f"expected an index, found {part!r}")
-    return _union(steps)
+            raise _build_path_error(f"expected an index, found {part!r}")
+    return _make_union_step(steps)
 
 
-def _field(name: str) -> Step:
+def _make_field_step(name: str) -> Step:
     def step(value: Any) -> Iterator[Any]:
         if isinstance(value, dict) and name in value:
             yield value[name]
@@ -226,14 +226,14 @@ def _field(name: str) -> Step:
     return step
 
 
-def _all(value: Any) -> Iterator[Any]:
+def _iter_children(value: Any) -> Iterator[Any]:
     if isinstance(value, dict):
         yield from value.values()
     elif isinstance(value, list):
         yield from value
 
 
-def _index(number: int) -> Step:
+def _make_index_step(number: int) -> Step:
     def step(value: Any) -> Iterator[Any]:
         if isinstance(value, list) and -len(value) <= number < len(value):
             yield value[number]
@@ -241,7 +241,7 @@ def _index(number: int) -> Step:
     return step
 
 
-def _slice(start: int | None, stop: int | None, stride: int | None) -> Step:
+def _make_slice_step(start: int | None, stop: int | None, stride: int | None) -> Step:
     def step(value: Any) -> Iterator[Any]:
         if isinstance(value, list):
             yield from value[start:stop:stride]
@@ -249,63 +249,63 @@ def _slice(start: int | None, stop: int | None, stride: int | None) -> Step:
     return step
 
 
-def _union(steps: Sequence[Step]) -> Step:
+def _make_union_step(steps: Sequence[Step]) -> Step:
     def step(value: Any) -> Iterator[Any]:
-        for each in steps:
-            yield from each(value)
+        for branch in steps:
+            yield from branch(value)
 
     return step
 
 
-def _descendants(value: Any) -> Iterator[Any]:
+def _iter_descendants(value: Any) -> Iterator[Any]:
     yield value
-    for child in _all(value):
-        yield from _descendants(child)
+    for child in _iter_children(value):
+        yield from _iter_descendants(child)
 
 
-def _deep(name: str) -> Step:
-    pick = _field(name)
+def _make_recursive_step(name: str) -> Step:
+    pick = _make_field_step(name)
 
     def step(value: Any) -> Iterator[Any]:
-        for found in _descendants(value):
-            yield from pick(found)
+        for descendant in _iter_descendants(value):
+            yield from pick(descendant)
 
     return step
 
 
-def _filter(condition: str) -> Step:
+def _make_filter_step(condition: str) -> Step:
     parsed = _FILTER.fullmatch(condition)
     if parsed is None or not parsed[1]:
-        raise _wrong(f"expected a condition, found {condition!r}")
+        raise _build_path_error(f"expected a condition, found {condition!r}")
     left, operator, right = parsed.groups()
 
     def step(value: Any) -> Iterator[Any]:
         for item in value if isinstance(value, list) else ():
-            if _holds(left, operator, right, item):
+            if _matches_filter(left, operator, right, item):
                 yield item
 
     return step
 
 
-def _holds(left: str, operator: str | None, right: str | None, item: Any) -> bool:
-    one = _operand(left, item)
+def _matches_filter(left: str, operator: str | None, right: str | None, item: Any) -> bool:
+    left_values = _evaluate_operand(left, item)
     if operator is None or right is None:
-        return bool(one)
-    other = _operand(right, item)
-    if not one or not other:
+        return bool(left_values)
+    right_values = _evaluate_operand(right, item)
+    if not left_values or not right_values:
         return False
     try:
-        return _COMPARE[operator](one[0], other[0])
+        return _COMPARE[operator](left_values[0], right_values[0])
     except TypeError:
         return False
 
 
-def _operand(written: str, item: Any) -> list[Any]:
-    if written.startswith("@"):
-        return list(_walk(_steps(written), item))
-    if written[:1] in ("'", '"'):
-        return [_unquoted(written)]
+def _evaluate_operand(operand: str, item: Any) -> list[Any]:
+    if operand.startswith("@"):
+        return list(_evaluate_steps(_parse_steps(operand), item))
+    if operand[:1] in ("'", '"'):
+        return [_unquote_string(operand)]
     try:
-        return [json.loads(written)]
+        return [json.loads(operand)]
     except ValueError as error:
-        raise _wrong(f"expected @.field, a number or a quoted text, found {written!r}") from error
+        raise _build_path_error(f"expected @.field, a number or a quoted text, found {operand!r}") from error

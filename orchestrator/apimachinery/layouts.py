@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 
 from orchestrator.apimachinery.deduced import DEDUCED
-from orchestrator.apimachinery.field_sets import MEMBER, FieldSet, path_text
+from orchestrator.apimachinery.field_sets import MEMBER, FieldSet, format_path
 from orchestrator.apimachinery.interleaving import interleave
 from orchestrator.apimachinery.leaf import ABSENT, LEAF, Layout, LayoutError, remove_node
 from orchestrator.apimachinery.quoting import quote
@@ -27,14 +27,14 @@ _ZEROS: dict[str, Any] = {"string": "", "boolean": False, "int32": 0, "int64": 0
 _encode_json = msgspec.json.Encoder(order="sorted").encode
 
 
-def _misfit(value: Any, path: str | None, wanted: str) -> FieldSet:
+def _handle_type_mismatch(value: Any, path: str | None, expected: str) -> FieldSet:
     """Handle a value of the wrong type: raise ``LayoutError``, or treat it as a leaf if ``path`` is None."""
     if path is None:
         return MEMBER
-    raise LayoutError(f"{path}: expected {wanted}, got &{{{value}}}")
+    raise LayoutError(f"{path}: expected {expected}, got &{{{value}}}")
 
 
-class Child:
+class ChildField:
     """A field of an object: the layout of its type, and the value that equals its absence."""
 
     __slots__ = ("absent", "key", "layout", "struct")
@@ -51,7 +51,7 @@ def _has_container(old: Any, new: Any) -> bool:
     return old.__class__ in _CONTAINERS or new.__class__ in _CONTAINERS
 
 
-class Mapped(Layout):
+class MapLayout(Layout):
     """The layout of an object or map that is merged key by key."""
 
     __slots__ = ("_children", "_flat", "_shape", "_typed")
@@ -59,32 +59,32 @@ class Mapped(Layout):
     def __init__(self, shape: Shape, typed: bool) -> None:
         self._shape = shape
         self._typed = typed
-        self._children: dict[str, Child | None] = {}
+        self._children: dict[str, ChildField | None] = {}
         self._flat: dict[tuple[str, ...], FieldSet] = {}
         # Cached field sets by field names, for values without nested containers, such as conditions and references.
 
-    def child(self, name: str) -> Child | None:
+    def get_child(self, name: str) -> ChildField | None:
         """The child of this name, or None if the type does not declare it."""
         try:
             return self._children[name]
         except KeyError:
-            child = self._make(name)
+            child = self._build_child(name)
             if self._shape.kind != "map":
                 self._children[name] = child
             return child
 
-    def _make(self, name: str) -> Child | None:
+    def _build_child(self, name: str) -> ChildField | None:
         shape = self._shape
         if shape.kind == "map":
-            return Child(f"f:{name}", layout(shape.items, self._typed), struct=False)
+            return ChildField(f"f:{name}", get_layout(shape.items, self._typed), struct=False)
         field = shape.fields.get(name)
         if field is None:
-            if is_open(shape):
-                return Child(f"f:{name}", DEDUCED, struct=False)
-            return Child(f"f:{name}", layout(shape.items, self._typed), struct=False) if shape.items else None
-        return Child(f"f:{name}", layout(field.type, self._typed), self._absent(field))
+            if allows_unknown_fields(shape):
+                return ChildField(f"f:{name}", DEDUCED, struct=False)
+            return ChildField(f"f:{name}", get_layout(shape.items, self._typed), struct=False) if shape.items else None
+        return ChildField(f"f:{name}", get_layout(field.type, self._typed), self._get_absent_value(field))
 
-    def _absent(self, field: FieldShape) -> Any:
+    def _get_absent_value(self, field: FieldShape) -> Any:
         """The value of an unset field in Go's JSON encoding, or ``ABSENT`` if it is omitted."""
         if not self._typed:
             return ABSENT
@@ -95,42 +95,47 @@ class Mapped(Layout):
             return ABSENT
         return None if flags & POINTER else _ZEROS.get(kind)
 
-    def added(self, value: Any) -> FieldSet:
+    def all_fields(self, value: Any) -> FieldSet:
         if not value:
             return MEMBER
         if not _CONTAINERS.isdisjoint(map(type, value.values())):
-            return self._added(value)
+            return self._collect_all_fields(value)
         names = tuple(value)
-        known = self._flat.get(names)
-        if known is None:
-            known = self._added(value)
+        cached = self._flat.get(names)
+        if cached is None:
+            cached = self._collect_all_fields(value)
             if len(self._flat) < MAX_FLAT:
-                self._flat[names] = known
-        return known
+                self._flat[names] = cached
+        return cached
 
-    def _added(self, value: Any) -> FieldSet:
+    def _collect_all_fields(self, value: Any) -> FieldSet:
         result: FieldSet = {".": MEMBER}
         children = self._children
         for name, item in value.items():
-            child = children.get(name) or self.child(name)
+            child = children.get(name) or self.get_child(name)
             if child is not None:
-                result[child.key] = child.layout.added(item) if item.__class__ in _CONTAINERS else MEMBER
+                result[child.key] = child.layout.all_fields(item) if item.__class__ in _CONTAINERS else MEMBER
         return result
 
-    def owned(self, value: Any, path: str | None) -> FieldSet:
+    def owned_fields(self, value: Any, path: str | None) -> FieldSet:
         result: FieldSet = {}
         if value and not isinstance(value, dict):
-            return _misfit(value, path, "map")
+            return _handle_type_mismatch(value, path, "map")
         for name, item in (value or {}).items():
-            child = self.child(name)
+            child = self.get_child(name)
             if child is None:
                 if path is None:
                     continue
                 raise LayoutError(f"{path}.{name}: field not declared in schema")
             fields = MEMBER
             if isinstance(item, list) or item:
-                fields = child.layout.owned(item, None if path is None else f"{path}.{name}")
-            if not fields and child.struct and isinstance(child.layout, Mapped | Listed) and item not in (None, {}):
+                fields = child.layout.owned_fields(item, None if path is None else f"{path}.{name}")
+            if (
+                not fields
+                and child.struct
+                and isinstance(child.layout, MapLayout | ListLayout)
+                and item not in (None, {})
+            ):
                 continue
             result[child.key] = {".": MEMBER, **fields} if fields and not child.struct else fields
         return result
@@ -142,17 +147,17 @@ class Mapped(Layout):
         removed: FieldSet = {}
         old, new = old or {}, new or {}
         for name, item in new.items():
-            was = old.get(name, ABSENT)
-            if was is item or was == item:
+            old_item = old.get(name, ABSENT)
+            if old_item is item or old_item == item:
                 continue
-            self._compare_child(name, was, item, changed, removed)
+            self._compare_child(name, old_item, item, changed, removed)
         if not new.keys() >= old.keys():
             for name in [name for name in old if name not in new]:
                 self._compare_child(name, old[name], ABSENT, changed, removed)
         return changed or None, removed or None
 
     def _compare_child(self, name: str, old: Any, new: Any, changed: FieldSet, removed: FieldSet) -> None:
-        child = self._children.get(name) or self.child(name)
+        child = self._children.get(name) or self.get_child(name)
         if child is None:
             return
         if old is ABSENT:
@@ -162,25 +167,30 @@ class Mapped(Layout):
         if self._typed and ((old is ABSENT and new is None) or (old is None and new is ABSENT)):
             return
         if old is ABSENT:
-            changed[child.key] = child.layout.added(new) if new.__class__ in _CONTAINERS else MEMBER
+            changed[child.key] = child.layout.all_fields(new) if new.__class__ in _CONTAINERS else MEMBER
         elif new is ABSENT:
-            removed[child.key] = child.layout.added(old) if isinstance(old, (dict, list)) else MEMBER
+            removed[child.key] = child.layout.all_fields(old) if isinstance(old, (dict, list)) else MEMBER
         elif old.__class__ is not new.__class__ and old and new and _has_container(old, new):
             changed[child.key] = MEMBER  # A custom object has the wrong type here; validation refuses it.
         elif old != new:
-            more, less = child.layout.compare(old, new)
-            if more is not None:
-                changed[child.key] = more
-            if less is not None:
-                removed[child.key] = less
+            child_changed, child_removed = child.layout.compare(old, new)
+            if child_changed is not None:
+                changed[child.key] = child_changed
+            if child_removed is not None:
+                removed[child.key] = child_removed
 
     def merge(self, live: Any, applied: Any) -> Any:
         if not isinstance(live, dict) or not isinstance(applied, dict):
             return applied
         result = dict(live)
         for name, item in applied.items():
-            child = self.child(name)
-            if item is None and live.get(name) and child is not None and isinstance(child.layout, Mapped | Listed):
+            child = self.get_child(name)
+            if (
+                item is None
+                and live.get(name)
+                and child is not None
+                and isinstance(child.layout, MapLayout | ListLayout)
+            ):
                 continue  # null changes nothing in a map or list that is merged, unless it is empty
             if child is None or name not in live or item is None:
                 result[name] = item
@@ -193,7 +203,7 @@ class Mapped(Layout):
             return value
         result = dict(value)
         for name, item in value.items():
-            child = self.child(name)
+            child = self.get_child(name)
             node = fields.get(child.key) if child is not None else None
             if child is None or node is None:
                 continue
@@ -204,29 +214,29 @@ class Mapped(Layout):
                 result[name] = rest
         return result or ABSENT
 
-    def named(self, fields: FieldSet) -> FieldSet:
+    def add_declared_parents(self, fields: FieldSet) -> FieldSet:
         result: FieldSet = {}
         for key, node in fields.items():
-            child = self.child(key[2:]) if key.startswith("f:") else None
-            result[key] = node if child is None or not node else _named_node(child, node)
+            child = self.get_child(key[2:]) if key.startswith("f:") else None
+            result[key] = node if child is None or not node else _add_declared_members(child, node)
         return result
 
 
-def _named_node(child: Child, node: FieldSet) -> FieldSet:
-    inner = child.layout.named(node)
+def _add_declared_members(child: ChildField, node: FieldSet) -> FieldSet:
+    inner = child.layout.add_declared_parents(node)
     return {".": MEMBER, **inner} if child.struct and "." not in inner else inner
 
 
-class _Repeated(list[Any]):
+class _DuplicateElements(list[Any]):
     """The elements of a list that share one key. They are owned, compared and replaced as a whole."""
 
     __slots__ = ()
 
 
-class Listed(Layout):
+class ListLayout(Layout):
     """The layout of a list that is merged by element: elements are identified by key fields or, in a set, by value."""
 
-    __slots__ = ("_defaults", "_items", "_keys", "_only", "_prefix", "_shape", "_typed")
+    __slots__ = ("_defaults", "_items", "_keys", "_prefix", "_shape", "_single_key", "_typed")
 
     def __init__(self, shape: Shape, typed: bool) -> None:
         self._shape = shape
@@ -235,29 +245,29 @@ class Listed(Layout):
         keys = shape.list_map_keys if shape.list_type == "map" else ()
         self._keys = tuple(sorted(keys))
         fields = shape.items.fields if shape.items is not None and keys else {}
-        self._only = self._keys[0] if len(self._keys) == 1 else ""
-        self._prefix = f'k:{{"{self._only}":'
-        self._defaults = {key: _key_default(fields[key], typed) for key in keys if key in fields}
+        self._single_key = self._keys[0] if len(self._keys) == 1 else ""
+        self._prefix = f'k:{{"{self._single_key}":'
+        self._defaults = {key: _get_key_default(fields[key], typed) for key in keys if key in fields}
 
     @property
     def items(self) -> Layout:
         if self._items is None:
-            self._items = layout(self._shape.items, self._typed)
+            self._items = get_layout(self._shape.items, self._typed)
         return self._items
 
-    def element(self, item: Any) -> str:
+    def element_key(self, item: Any) -> str:
         """The element's key in a field set. Raises ``LayoutError`` if it has none."""
         if not self._keys:
             if item is None:
                 raise LayoutError("associative list without keys has an element that's an explicit null")
             return "v:" + _encode_json(item).decode()
-        if self._only and item.__class__ is dict:
-            value = item.get(self._only)
+        if self._single_key and item.__class__ is dict:
+            value = item.get(self._single_key)
             if value.__class__ is str and value.isascii() and value.isprintable() and not _needs_escape(value):
                 return f'{self._prefix}"{value}"}}'
         if not isinstance(item, dict):
-            what = "a null element" if item is None else "non-map elements"
-            raise LayoutError(f"associative list with keys may not have {what}")
+            description = "a null element" if item is None else "non-map elements"
+            raise LayoutError(f"associative list with keys may not have {description}")
         keys: dict[str, Any] = {}
         for key in self._keys:
             if key in item:
@@ -270,47 +280,47 @@ class Listed(Layout):
             raise LayoutError(f"{text} (and doesn't have default values for any key fields)")
         return "k:" + _encode_json(keys).decode()
 
-    def elements(self, items: list[Any] | None) -> dict[str, Any]:
+    def index_elements(self, items: list[Any] | None) -> dict[str, Any]:
         """Elements by key. Raises ``LayoutError`` for an element without a key."""
         result: dict[str, Any] = {}
         for item in items or ():
-            key = self.element(item)
+            key = self.element_key(item)
             if key not in result:
                 result[key] = item
-            elif isinstance(known := result[key], _Repeated):
-                known.append(item)
+            elif isinstance(existing := result[key], _DuplicateElements):
+                existing.append(item)
             else:
-                result[key] = _Repeated((known, item))
+                result[key] = _DuplicateElements((existing, item))
         return result
 
-    def _whole(self, item: Any) -> FieldSet:
-        return MEMBER if item.__class__ is _Repeated else self.items.added(item)
+    def _collect_element_fields(self, item: Any) -> FieldSet:
+        return MEMBER if item.__class__ is _DuplicateElements else self.items.all_fields(item)
 
-    def added(self, value: Any) -> FieldSet:
+    def all_fields(self, value: Any) -> FieldSet:
         if not value:
             return MEMBER
         result: FieldSet = {".": MEMBER}
-        for key, item in self.elements(value).items():
-            result[key] = self._whole(item)
+        for key, item in self.index_elements(value).items():
+            result[key] = self._collect_element_fields(item)
         return result
 
-    def owned(self, value: Any, path: str | None) -> FieldSet:
+    def owned_fields(self, value: Any, path: str | None) -> FieldSet:
         result: FieldSet = {}
         if value and not isinstance(value, list):
-            return _misfit(value, path, "list")
+            return _handle_type_mismatch(value, path, "list")
         for position, item in enumerate(value or ()):
             try:
-                key = self.element(item)
+                key = self.element_key(item)
             except LayoutError as error:
                 if path is None:
                     continue
                 raise LayoutError(f"{path}: element {position}: {error}") from None
             if key in result:
                 if path is not None:
-                    raise LayoutError(f"{path}: duplicate entries for key {_key_text(key)}")
+                    raise LayoutError(f"{path}: duplicate entries for key {_format_key(key)}")
                 result[key] = MEMBER
                 continue
-            fields = self.items.owned(item, None if path is None else path + _key_text(key))
+            fields = self.items.owned_fields(item, None if path is None else path + _format_key(key))
             result[key] = {".": MEMBER, **fields} if fields else MEMBER
         return result
 
@@ -319,74 +329,77 @@ class Listed(Layout):
             return MEMBER, None
         changed: FieldSet = {}
         removed: FieldSet = {}
-        olds, news = self.elements(old), self.elements(new)
+        olds, news = self.index_elements(old), self.index_elements(new)
         for key, item in news.items():
-            was = olds.get(key, ABSENT)
-            if was is ABSENT:
-                changed[key] = self._whole(item)
-            elif was is not item and was != item:
-                more, less = self._compare_element(was, item)
-                if more is not None:
-                    changed[key] = more
-                if less is not None:
-                    removed[key] = less
+            old_item = olds.get(key, ABSENT)
+            if old_item is ABSENT:
+                changed[key] = self._collect_element_fields(item)
+            elif old_item is not item and old_item != item:
+                child_changed, child_removed = self._compare_element(old_item, item)
+                if child_changed is not None:
+                    changed[key] = child_changed
+                if child_removed is not None:
+                    removed[key] = child_removed
         for key, item in olds.items():
             if key not in news:
-                removed[key] = self._whole(item)
+                removed[key] = self._collect_element_fields(item)
         return changed or None, removed or None
 
     def _compare_element(self, old: Any, new: Any) -> tuple[FieldSet | None, FieldSet | None]:
-        if old.__class__ is not _Repeated and new.__class__ is not _Repeated:
+        if old.__class__ is not _DuplicateElements and new.__class__ is not _DuplicateElements:
             return self.items.compare(old, new)
         if old.__class__ is new.__class__:
             return MEMBER, None
-        return self._whole(new), self._whole(old)
+        return self._collect_element_fields(new), self._collect_element_fields(old)
 
     def merge(self, live: Any, applied: Any) -> Any:
         """Merge two lists: applied elements in their order, other live elements at their position between them."""
         if not isinstance(live, list) or not isinstance(applied, list):
             return applied
-        news = self.elements(applied)
-        olds = self.elements(live)
+        news = self.index_elements(applied)
+        olds = self.index_elements(live)
         return interleave(
-            self._keyed(live), list(news), lambda key: self._merged(olds.get(key, ABSENT), news[key]), news
+            self._pair_with_keys(live),
+            list(news),
+            lambda key: self._merge_element(olds.get(key, ABSENT), news[key]),
+            news,
         )
 
-    def _keyed(self, items: list[Any]) -> list[tuple[str, Any]]:
+    def _pair_with_keys(self, items: list[Any]) -> list[tuple[str, Any]]:
         result: list[tuple[str, Any]] = []
         for position, item in enumerate(items):
             try:
-                result.append((self.element(item), item))
+                result.append((self.element_key(item), item))
             except LayoutError:
                 result.append((f"i:{position}", item))
         return result
 
-    def _merged(self, live: Any, applied: Any) -> Any:
-        return applied if live is ABSENT or isinstance(live, _Repeated) else self.items.merge(live, applied)
+    def _merge_element(self, live: Any, applied: Any) -> Any:
+        return applied if live is ABSENT or isinstance(live, _DuplicateElements) else self.items.merge(live, applied)
 
     def remove(self, value: Any, fields: FieldSet) -> Any:
         if not isinstance(value, list):
             return value
         result: list[Any] = []
-        for key, item in self._keyed(value):
+        for key, item in self._pair_with_keys(value):
             node = fields.get(key)
             rest = item if node is None else remove_node(self.items, item, node)
             if rest is not ABSENT:
                 result.append(rest)
         return result or ABSENT
 
-    def named(self, fields: FieldSet) -> FieldSet:
-        return {key: self.items.named(node) if node else node for key, node in fields.items()}
+    def add_declared_parents(self, fields: FieldSet) -> FieldSet:
+        return {key: self.items.add_declared_parents(node) if node else node for key, node in fields.items()}
 
 
-def _key_default(field: FieldShape, typed: bool) -> Any:
+def _get_key_default(field: FieldShape, typed: bool) -> Any:
     """The value of an omitted key field, or None. A field that Go always writes defaults to its zero value."""
     if field.default is None and typed and not field.flags & (POINTER | OMIT_EMPTY):
         return _ZEROS.get(field.type.kind)
     return field.default
 
 
-def is_open(shape: Shape) -> bool:
+def allows_unknown_fields(shape: Shape) -> bool:
     """Whether an applied configuration may have fields that this type of object does not declare."""
     return shape.preserve_unknown or (shape.structural and not shape.fields)
 
@@ -395,23 +408,23 @@ def _needs_escape(text: str) -> bool:
     return '"' in text or "\\" in text
 
 
-def _key_text(key: str) -> str:
-    return path_text((key,))
+def _format_key(key: str) -> str:
+    return format_path((key,))
 
 
 @lru_cache(MAX_LAYOUTS)
-def layout(shape: Shape | None, typed: bool = True) -> Layout:
+def get_layout(shape: Shape | None, typed: bool = True) -> Layout:
     """The layout of a type. ``typed`` is false for custom resources, whose absent fields have no zero value."""
-    return LEAF if shape is None else _compile(shape, typed)
+    return LEAF if shape is None else _compile_layout(shape, typed)
 
 
-def _compile(shape: Shape, typed: bool) -> Layout:
+def _compile_layout(shape: Shape, typed: bool) -> Layout:
     if shape.kind in ("object", "map"):
         if shape.map_type == "atomic":
             return LEAF
         if shape.kind == "object" and not shape.fields and shape.preserve_unknown:
             return DEDUCED
-        return Mapped(shape, typed)
+        return MapLayout(shape, typed)
     if shape.kind == "list" and (shape.list_type == "set" or (shape.list_type == "map" and shape.list_map_keys)):
-        return Listed(shape, typed)
+        return ListLayout(shape, typed)
     return LEAF

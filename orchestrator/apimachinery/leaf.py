@@ -19,11 +19,11 @@ class Layout:
 
     __slots__ = ()
 
-    def added(self, value: Any) -> FieldSet:
+    def all_fields(self, value: Any) -> FieldSet:
         """All fields of a new value."""
         return MEMBER
 
-    def owned(self, value: Any, path: str | None) -> FieldSet:
+    def owned_fields(self, value: Any, path: str | None) -> FieldSet:
         """The fields that a manager owns after applying ``value``.
 
         ``path`` is the location for error messages. Raises ``LayoutError`` for fields that do not match the type, or
@@ -39,16 +39,16 @@ class Layout:
         return applied
 
     def remove(self, value: Any, fields: FieldSet) -> Any:
-        """``value`` without ``fields``; ``ABSENT`` if nothing remains."""
+        """Returns ``value`` without ``fields``, or ``ABSENT`` if nothing is left."""
         return value
 
-    def named(self, fields: FieldSet) -> FieldSet:
-        """``fields`` with every declared field along the paths added as a member."""
+    def add_declared_parents(self, fields: FieldSet) -> FieldSet:
+        """Returns ``fields`` with every declared field along the paths added as a member."""
         return fields
 
 
 def remove_node(layout: Layout, value: Any, node: FieldSet) -> Any:
-    """``value`` without the fields of the set ``node``; ``ABSENT`` if the set contains the whole value."""
+    """Returns ``value`` without the fields of the set ``node``, or ``ABSENT`` if the set contains the whole value."""
     if not node or "." in node:
         return ABSENT
     return layout.remove(value, node)

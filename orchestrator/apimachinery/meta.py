@@ -10,21 +10,28 @@ from orchestrator.apimachinery.field import (
     FieldError,
     Path,
     forbidden,
-    immutable,
     invalid,
     not_supported,
     required,
     too_long,
+    validate_immutable,
 )
-from orchestrator.apimachinery.names import NameRule, dns_label, dns_subdomain, label_key, label_value, path_segment
+from orchestrator.apimachinery.names import (
+    NameRule,
+    check_dns_label,
+    check_dns_subdomain,
+    check_label_key,
+    check_label_value,
+    check_path_segment,
+)
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.timestamps import parse_time, rfc3339, rfc3339_micro
 
 __all__ = [
     "MAX_ANNOTATION_BYTES",
+    "check_dns_label",
+    "check_dns_subdomain",
     "controller_of",
-    "dns_label",
-    "dns_subdomain",
     "generate_name",
     "generation",
     "owner_reference",
@@ -57,16 +64,17 @@ _METADATA = Path("metadata")
 _Validator = Callable[[Any, Path], list[FieldError]]
 
 
-class Chooser(Protocol):
+class RandomSource(Protocol):
     """A source of random numbers, such as ``random.Random``."""
 
     def random(self) -> float: ...
 
 
-def generate_name(base: str, random: Chooser) -> str:
-    """``base``, cut if too long, with five random characters. The alphabet has no vowels, so they form no words."""
-    letters, pick, many = _SUFFIX_ALPHABET, random.random, len(_SUFFIX_ALPHABET)
-    suffix = "".join([letters[int(pick() * many)] for _ in range(_SUFFIX_LENGTH)])
+def generate_name(base: str, random: RandomSource) -> str:
+    """Appends five random characters to ``base``, which is cut if too long. The alphabet has no vowels, so the
+    characters form no words."""
+    alphabet, pick, alphabet_size = _SUFFIX_ALPHABET, random.random, len(_SUFFIX_ALPHABET)
+    suffix = "".join([alphabet[int(pick() * alphabet_size)] for _ in range(_SUFFIX_LENGTH)])
     return base[:MAX_GENERATED_BASE] + suffix
 
 
@@ -74,12 +82,12 @@ def validate_object_meta(
     meta: Object,
     namespaced: bool,
     path: Path = _METADATA,
-    name_rule: NameRule = dns_subdomain,
+    name_rule: NameRule = check_dns_subdomain,
 ) -> list[FieldError]:
     """The errors in a new object's metadata. ``generateName`` must already be resolved to a name."""
     errors: list[FieldError] = []
     base = meta.get("generateName")
-    if base and (texts := _base_faults(base, name_rule)):
+    if base and (texts := _check_generate_name(base, name_rule)):
         errors.extend(invalid(path.child("generateName"), base, text) for text in texts)
     name = meta.get("name")
     if not name:
@@ -88,13 +96,13 @@ def validate_object_meta(
         errors.extend(invalid(path.child("name"), name, text) for text in texts)
     errors.extend(_validate_namespace(meta.get("namespace"), namespaced, path))
     if (meta.get("generation") or 0) < 0:
-        errors.append(_negative(path.child("generation"), meta["generation"]))
-    _validate_parts(meta, path, _PARTS, errors)
+        errors.append(_build_negative_error(path.child("generation"), meta["generation"]))
+    _validate_parts(meta, path, _FIELD_VALIDATORS, errors)
     return errors
 
 
 def validate_object_meta_update(
-    new: Object, old: Object, path: Path = _METADATA, *, name_rule: NameRule = path_segment
+    new: Object, old: Object, path: Path = _METADATA, *, name_rule: NameRule = check_path_segment
 ) -> list[FieldError]:
     """The errors in updated metadata, such as changed immutable fields or new finalizers on an object being deleted.
 
@@ -103,7 +111,7 @@ def validate_object_meta_update(
     errors: list[FieldError] = []
     base = new.get("generateName")
     if base and base != old.get("generateName"):
-        texts = dict.fromkeys((*_base_faults(base, path_segment), *_base_faults(base, name_rule)))
+        texts = dict.fromkeys((*_check_generate_name(base, check_path_segment), *_check_generate_name(base, name_rule)))
         errors.extend(invalid(path.child("generateName"), base, text) for text in texts)
     finalizers = new.get("finalizers")
     if finalizers and finalizers != old.get("finalizers"):
@@ -114,12 +122,12 @@ def validate_object_meta_update(
         errors.append(invalid(path.child("resourceVersion"), "", "must be specified for an update"))
     new_generation, old_generation = new.get("generation") or 0, old.get("generation") or 0
     if new_generation < 0:
-        errors.append(_negative(path.child("generation"), new_generation))
+        errors.append(_build_negative_error(path.child("generation"), new_generation))
     if new_generation < old_generation:
         errors.append(invalid(path.child("generation"), new_generation, "must not be decremented"))
     for key in _IMMUTABLE:
         if new.get(key) != old.get(key):
-            errors.extend(immutable(path.child(key), new.get(key), old.get(key)))
+            errors.extend(validate_immutable(path.child(key), new.get(key), old.get(key)))
     grace = new.get("deletionGracePeriodSeconds")
     if grace != old.get("deletionGracePeriodSeconds"):  # Here 0 differs from an absent value.
         errors.append(invalid(path.child("deletionGracePeriodSeconds"), grace, "field is immutable"))
@@ -140,17 +148,17 @@ def unqualified_finalizers(meta: Object, stored: Collection[str] = ()) -> list[F
     ]
 
 
-def _base_faults(base: str, name_rule: NameRule) -> list[str]:
+def _check_generate_name(base: str, name_rule: NameRule) -> list[str]:
     """What is wrong with a ``generateName``. As the start of a path segment it may be "." or ".."."""
-    return name_rule(f"{base}a" if name_rule is path_segment else _masked(base))
+    return name_rule(f"{base}a" if name_rule is check_path_segment else _mask_trailing_dash(base))
 
 
-def _masked(base: str) -> str:
+def _mask_trailing_dash(base: str) -> str:
     """Makes ``generateName`` fit for name validation by masking a final dash, which is legal since a suffix follows."""
     return f"{base[:-2]}a" if len(base) > 1 and base.endswith("-") else base
 
 
-def _negative(path: Path, value: int) -> FieldError:
+def _build_negative_error(path: Path, value: int) -> FieldError:
     return invalid(path, value, "must be greater than or equal to 0")
 
 
@@ -159,15 +167,15 @@ def _validate_namespace(namespace: str | None, namespaced: bool, path: Path) -> 
         return [forbidden(path.child("namespace"), "not allowed on this type")] if namespace else []
     if not namespace:
         return [required(path.child("namespace"))]
-    return [invalid(path.child("namespace"), namespace, text) for text in dns_label(namespace)]
+    return [invalid(path.child("namespace"), namespace, text) for text in check_dns_label(namespace)]
 
 
 def validate_labels(labels: Mapping[str, str], path: Path) -> list[FieldError]:
     errors: list[FieldError] = []
     for key, value in labels.items():
-        if texts := label_key(key):
+        if texts := check_label_key(key):
             errors.extend(invalid(path, key, text) for text in texts)
-        if texts := label_value(value):
+        if texts := check_label_value(value):
             errors.extend(invalid(path, value, text) for text in texts)
     return errors
 
@@ -176,20 +184,20 @@ def validate_annotations(annotations: Mapping[str, str], path: Path) -> list[Fie
     errors: list[FieldError] = []
     size = 0
     for key, value in annotations.items():
-        if texts := label_key(key.lower()):
+        if texts := check_label_key(key.lower()):
             errors.extend(invalid(path, key, text) for text in texts)
-        size += _bytes(key) + _bytes(value)
+        size += _count_bytes(key) + _count_bytes(value)
     if size > MAX_ANNOTATION_BYTES:
         errors.append(too_long(path, MAX_ANNOTATION_BYTES))
     return errors
 
 
-def _bytes(text: str) -> int:
+def _count_bytes(text: str) -> int:
     return len(text) if text.isascii() else len(text.encode())
 
 
 def _validate_finalizers(finalizers: list[str], path: Path, stored: Collection[str] = ()) -> list[FieldError]:
-    errors = [invalid(path, name, text) for name in finalizers if name not in stored for text in label_key(name)]
+    errors = [invalid(path, name, text) for name in finalizers if name not in stored for text in check_label_key(name)]
     if ORPHAN in finalizers and FOREGROUND in finalizers:
         errors.append(invalid(path, finalizers, f"finalizer {ORPHAN} and {FOREGROUND} cannot be both set"))
     return errors
@@ -199,8 +207,8 @@ def _validate_no_new_finalizers(new: list[str] | None, old: list[str] | None, pa
     extra = sorted(set(new or ()) - set(old or ()))
     if not extra:
         return []
-    shown = "[]string{" + ", ".join(map(quote, extra)) + "}"
-    text = f"no new finalizers can be added if the object is being deleted, found new finalizers {shown}"
+    formatted = "[]string{" + ", ".join(map(quote, extra)) + "}"
+    text = f"no new finalizers can be added if the object is being deleted, found new finalizers {formatted}"
     return [forbidden(path.child("finalizers"), text)]
 
 
@@ -234,20 +242,20 @@ def _validate_owner(owner: Object, path: Path, errors: list[FieldError]) -> None
         errors.append(invalid(path, owner, "/v1, Kind=Event is disallowed from being an owner"))
 
 
-def _validate_managed(entries: list[Object], path: Path) -> list[FieldError]:
+def _validate_managed_fields(entries: list[Object], path: Path) -> list[FieldError]:
     errors: list[FieldError] = []
     for position, entry in enumerate(entries):
         operation = entry.get("operation")
         if operation not in ("Apply", "Update") or entry.get("fieldsType", "FieldsV1") != "FieldsV1":
-            _validate_managed_kind(entry, path.index(position), errors)
-        if (manager := entry.get("manager")) and not _manager_is_plain(manager):
+            _validate_entry_types(entry, path.index(position), errors)
+        if (manager := entry.get("manager")) and not _is_plain_manager_name(manager):
             errors.extend(validate_field_manager(manager, path.index(position).child("manager")))
         if len(entry.get("subresource") or "") > MAX_SUBRESOURCE_BYTES:
             errors.append(too_long(path.index(position).child("subresource"), MAX_SUBRESOURCE_BYTES))
     return errors
 
 
-def _validate_managed_kind(entry: Object, path: Path, errors: list[FieldError]) -> None:
+def _validate_entry_types(entry: Object, path: Path, errors: list[FieldError]) -> None:
     operation = entry.get("operation")
     if not operation:
         errors.append(required(path.child("operation"), "must not be empty"))
@@ -258,15 +266,15 @@ def _validate_managed_kind(entry: Object, path: Path, errors: list[FieldError]) 
         errors.append(invalid(path.child("fieldsType"), kind, "must be `FieldsV1`"))
 
 
-def _manager_is_plain(manager: str) -> bool:
+def _is_plain_manager_name(manager: str) -> bool:
     return manager.isascii() and manager.isprintable() and len(manager) <= MAX_MANAGER_BYTES
 
 
 def validate_field_manager(manager: str, path: Path) -> list[FieldError]:
     """The errors in a field manager's name: at most 128 bytes, printable characters only."""
-    if _manager_is_plain(manager):
+    if _is_plain_manager_name(manager):
         return []
-    errors = [too_long(path, MAX_MANAGER_BYTES)] if _bytes(manager) > MAX_MANAGER_BYTES else []
+    errors = [too_long(path, MAX_MANAGER_BYTES)] if _count_bytes(manager) > MAX_MANAGER_BYTES else []
     for position, char in enumerate(manager):
         if not char.isprintable():
             text = f"invalid character U+{ord(char):04X} (at position {position})"
@@ -274,14 +282,14 @@ def validate_field_manager(manager: str, path: Path) -> list[FieldError]:
     return errors
 
 
-_PARTS: dict[str, _Validator] = {
+_FIELD_VALIDATORS: dict[str, _Validator] = {
     "labels": validate_labels,
     "annotations": validate_annotations,
     "ownerReferences": _validate_owners,
     "finalizers": _validate_finalizers,
-    "managedFields": _validate_managed,
+    "managedFields": _validate_managed_fields,
 }
-_PARTS_OF_UPDATE = tuple((key, check) for key, check in _PARTS.items() if key != "finalizers")
+_UPDATE_VALIDATORS = tuple((key, check) for key, check in _FIELD_VALIDATORS.items() if key != "finalizers")
 
 
 def _validate_parts(meta: Object, path: Path, parts: Mapping[str, _Validator], errors: list[FieldError]) -> None:
@@ -293,7 +301,7 @@ def _validate_parts(meta: Object, path: Path, parts: Mapping[str, _Validator], e
 
 def _validate_changed_parts(new: Object, old: Object, path: Path, errors: list[FieldError]) -> None:
     """Validate only the changed parts; unchanged parts are accepted even if newer rules would reject them."""
-    for key, check in _PARTS_OF_UPDATE:
+    for key, check in _UPDATE_VALIDATORS:
         value = new.get(key)
         if value and value is not old.get(key):
             errors.extend(check(value, path.child(key)))
@@ -321,5 +329,5 @@ def owner_reference(owner: Object, *, controller: bool = True, block_deletion: b
 
 
 def generation(obj: Object) -> int:
-    """``metadata.generation``, or 0 if it is not set."""
+    """Returns ``metadata.generation``, or 0 if it is not set."""
     return int(obj.get("metadata", {}).get("generation") or 0)

@@ -36,7 +36,7 @@ _MAP = 0x80
 """MessagePack's fixmap marker: a map of at most 15 fields begins with the byte ``_MAP | number of fields``."""
 
 
-def decode_lightly(part: bytes, revision: int = 0) -> Object:
+def decode_metadata_shallow(part: bytes, revision: int = 0) -> Object:
     """Decode metadata to a new dict that keeps ``managedFields`` encoded, as ``msgspec.Raw``."""
     try:
         metadata: Object = _decode(part)
@@ -50,13 +50,13 @@ def decode_lightly(part: bytes, revision: int = 0) -> Object:
     return metadata
 
 
-class _Managed(msgspec.Struct):
+class _ManagedFieldsOnly(msgspec.Struct):
     managedFields: Raw = Raw(b"")
 
 
-_managed = msgspec.msgpack.Decoder(_Managed).decode
+_decode_managed_fields = msgspec.msgpack.Decoder(_ManagedFieldsOnly).decode
 
 
-def managed_fields(part: bytes) -> bytes:
+def extract_managed_fields(part: bytes) -> bytes:
     """The encoded ``managedFields`` in encoded metadata; empty if there are none."""
-    return bytes(_managed(part).managedFields)
+    return bytes(_decode_managed_fields(part).managedFields)

@@ -9,7 +9,7 @@ import re
 from collections.abc import Callable
 from functools import lru_cache
 
-REMEMBERED = 512
+CACHE_SIZE = 512
 """The maximum number of cached results per validation rule: labels and images repeat often, object names do not."""
 
 NameRule = Callable[[str], list[str]]
@@ -63,8 +63,8 @@ def regex_error(text: str, pattern: str, *examples: str) -> str:
     """The message ``text`` with examples and the regular expression."""
     if not examples:
         return f"{text} (regex used for validation is '{pattern}')"
-    shown = " or ".join(f"'{example}', " for example in examples)
-    return f"{text} (e.g. {shown}regex used for validation is '{pattern}')"
+    formatted_examples = " or ".join(f"'{example}', " for example in examples)
+    return f"{text} (e.g. {formatted_examples}regex used for validation is '{pattern}')"
 
 
 def max_length_error(limit: int, unit: str = "characters") -> str:
@@ -76,14 +76,14 @@ def range_error(low: int, high: int) -> str:
     return f"must be between {low} and {high}, inclusive"
 
 
-def _bytes(value: str) -> int:
+def _count_bytes(value: str) -> int:
     return len(value) if value.isascii() else len(value.encode())
 
 
-@lru_cache(REMEMBERED)
-def dns_label(value: str) -> list[str]:
+@lru_cache(CACHE_SIZE)
+def check_dns_label(value: str) -> list[str]:
     """An RFC 1123 label: at most 63 characters of ``[-a-z0-9]``."""
-    errors = [max_length_error(63)] if _bytes(value) > 63 else []
+    errors = [max_length_error(63)] if _count_bytes(value) > 63 else []
     if not _is_label(value):
         if _is_subdomain(value):
             errors.append("must not contain dots")
@@ -92,42 +92,42 @@ def dns_label(value: str) -> list[str]:
     return errors
 
 
-@lru_cache(REMEMBERED)
-def dns_subdomain(value: str) -> list[str]:
+@lru_cache(CACHE_SIZE)
+def check_dns_subdomain(value: str) -> list[str]:
     """An RFC 1123 subdomain, the rule for most object names: labels joined by dots, at most 253 characters."""
-    errors = [max_length_error(253)] if _bytes(value) > 253 else []
+    errors = [max_length_error(253)] if _count_bytes(value) > 253 else []
     if not _is_subdomain(value):
         errors.append(regex_error(_SUBDOMAIN_TEXT, _SUBDOMAIN, "example.com"))
     return errors
 
 
-@lru_cache(REMEMBERED)
-def dns_1035_label(value: str) -> list[str]:
-    """An RFC 1035 label: like ``dns_label``, but starts with a letter (Service names before Kubernetes 1.36)."""
-    errors = [max_length_error(63)] if _bytes(value) > 63 else []
+@lru_cache(CACHE_SIZE)
+def check_dns_1035_label(value: str) -> list[str]:
+    """An RFC 1035 label: like ``check_dns_label``, but starts with a letter (Service names before Kubernetes 1.36)."""
+    errors = [max_length_error(63)] if _count_bytes(value) > 63 else []
     if not _is_1035(value):
         errors.append(regex_error(_LABEL_1035_TEXT, _LABEL_1035, "my-name", "abc-123"))
     return errors
 
 
-@lru_cache(REMEMBERED)
-def wildcard_subdomain(value: str) -> list[str]:
-    errors = [max_length_error(253)] if _bytes(value) > 253 else []
+@lru_cache(CACHE_SIZE)
+def check_wildcard_subdomain(value: str) -> list[str]:
+    errors = [max_length_error(253)] if _count_bytes(value) > 253 else []
     if not _is_wildcard(value):
         errors.append(regex_error(_WILDCARD_TEXT, _WILDCARD, "*.example.com"))
     return errors
 
 
-@lru_cache(REMEMBERED)
-def path_segment(value: str) -> list[str]:
+@lru_cache(CACHE_SIZE)
+def check_path_segment(value: str) -> list[str]:
     """A name that is valid as a URL path segment, the only rule for RBAC objects, Events and some other kinds."""
     if value in (".", ".."):
         return [f"may not be '{value}'"]
     return [f"may not contain '{bad}'" for bad in ("/", "%") if bad in value]
 
 
-@lru_cache(REMEMBERED)
-def label_key(value: str) -> list[str]:
+@lru_cache(CACHE_SIZE)
+def check_label_key(value: str) -> list[str]:
     """A label key or another qualified name: ``[prefix/]name``."""
     prefix, slash, name = value.rpartition("/")
     errors: list[str] = []
@@ -137,42 +137,42 @@ def label_key(value: str) -> list[str]:
     if slash and not prefix:
         errors.append("prefix part must be non-empty")
     elif slash:
-        errors.extend(f"prefix part {text}" for text in _prefix_errors(prefix))
+        errors.extend(f"prefix part {text}" for text in _check_key_prefix(prefix))
     if not name:
         errors.append("name part must be non-empty")
-    elif _bytes(name) > 63:
+    elif _count_bytes(name) > 63:
         errors.append(f"name part {max_length_error(63, 'bytes')}")
     if not _is_key(name):
         errors.append(f"name part {regex_error(_KEY_TEXT, _KEY, 'MyName', 'my.name', '123-abc')}")
     return errors
 
 
-def _prefix_errors(prefix: str) -> list[str]:
-    errors = [max_length_error(253, "bytes")] if _bytes(prefix) > 253 else []
+def _check_key_prefix(prefix: str) -> list[str]:
+    errors = [max_length_error(253, "bytes")] if _count_bytes(prefix) > 253 else []
     if not _is_subdomain(prefix):
         errors.append(regex_error(_SUBDOMAIN_TEXT, _SUBDOMAIN, "example.com"))
     return errors
 
 
-@lru_cache(REMEMBERED)
-def label_value(value: str) -> list[str]:
-    errors = [max_length_error(63, "bytes")] if _bytes(value) > 63 else []
+@lru_cache(CACHE_SIZE)
+def check_label_value(value: str) -> list[str]:
+    errors = [max_length_error(63, "bytes")] if _count_bytes(value) > 63 else []
     if not _is_value(value):
         errors.append(regex_error(_VALUE_TEXT, _VALUE, "MyValue", "my_value", "12345"))
     return errors
 
 
-@lru_cache(REMEMBERED)
-def config_key(value: str) -> list[str]:
+@lru_cache(CACHE_SIZE)
+def check_config_key(value: str) -> list[str]:
     """A key of a ConfigMap or Secret; it must be a valid file name."""
-    errors = [max_length_error(253)] if _bytes(value) > 253 else []
+    errors = [max_length_error(253)] if _count_bytes(value) > 253 else []
     if not _is_config_key(value):
         text = "a valid config key must consist of alphanumeric characters, '-', '_' or '.'"
         errors.append(regex_error(text, _CONFIG_KEY, "key.name", "KEY_NAME", "key-name"))
-    return errors + _directory_error(value)
+    return errors + _check_dot_prefix(value)
 
 
-def _directory_error(value: str) -> list[str]:
+def _check_dot_prefix(value: str) -> list[str]:
     if value == ".":
         return ["must not be '.'"]
     if value == "..":
@@ -180,8 +180,8 @@ def _directory_error(value: str) -> list[str]:
     return ["must not start with '..'"] if value.startswith("..") else []
 
 
-@lru_cache(REMEMBERED)
-def environment_name(value: str) -> list[str]:
+@lru_cache(CACHE_SIZE)
+def check_env_var_name(value: str) -> list[str]:
     """The name of an environment variable: printable ASCII without '='."""
     errors = [] if value else ["environment variable name must be non-empty"]
     if not value.isascii() or not value.isprintable() or "=" in value:
@@ -191,10 +191,10 @@ def environment_name(value: str) -> list[str]:
     return errors
 
 
-@lru_cache(REMEMBERED)
-def port_name(value: str) -> list[str]:
+@lru_cache(CACHE_SIZE)
+def check_port_name(value: str) -> list[str]:
     """An IANA service name: at most 15 characters of ``[-a-z0-9]``, at least one a letter."""
-    errors = [max_length_error(15)] if _bytes(value) > 15 else []
+    errors = [max_length_error(15)] if _count_bytes(value) > 15 else []
     if not _is_port_name(value):
         errors.append("must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)")
     if not any("a" <= char <= "z" for char in value):
@@ -206,24 +206,24 @@ def port_name(value: str) -> list[str]:
     return errors
 
 
-@lru_cache(REMEMBERED)
-def percent(value: str) -> list[str]:
+@lru_cache(CACHE_SIZE)
+def check_percent(value: str) -> list[str]:
     if _is_percent(value):
         return []
     text = "a valid percent string must be a numeric string followed by an ending '%'"
     return [regex_error(text, _PERCENT, "1%", "93%")]
 
 
-@lru_cache(REMEMBERED)
-def header_name(value: str) -> list[str]:
+@lru_cache(CACHE_SIZE)
+def check_header_name(value: str) -> list[str]:
     if _is_header(value):
         return []
     text = "a valid HTTP header must consist of alphanumeric characters or '-'"
     return [regex_error(text, _HEADER, "X-Header-Name")]
 
 
-@lru_cache(REMEMBERED)
-def identifier(value: str) -> list[str]:
+@lru_cache(CACHE_SIZE)
+def check_c_identifier(value: str) -> list[str]:
     """A C identifier, such as the name of a CEL variable."""
     if _is_identifier(value):
         return []
@@ -234,16 +234,16 @@ def identifier(value: str) -> list[str]:
     return [regex_error(text, _IDENTIFIER, "my_name", "MY_NAME", "MyName")]
 
 
-def port_number(value: int) -> list[str]:
+def check_port_number(value: int) -> list[str]:
     return [] if 1 <= value <= 65535 else [range_error(1, 65535)]
 
 
-def sysctl_name(name: str) -> str:
+def normalize_sysctl_name(name: str) -> str:
     """Converts a sysctl name to the form with dots as separators.
 
     In a name separated by slashes, such as ``net/ipv4/conf/eth0.1``, slashes and dots are swapped.
     """
-    first = next((letter for letter in name if letter in "./"), ".")
+    first = next((character for character in name if character in "./"), ".")
     return name if first == "." else name.translate(_SWAPPED)
 
 

@@ -26,29 +26,31 @@ def _matches_term(term: Object, name: str, labels: Mapping[str, str]) -> bool:
     expressions, fields = term.get("matchExpressions") or (), term.get("matchFields") or ()
     if not (expressions or fields):
         return False
-    return all(_holds(one, labels) for one in expressions) and all(_holds(one, {NAME_FIELD: name}) for one in fields)
+    return all(_matches_requirement(requirement, labels) for requirement in expressions) and all(
+        _matches_requirement(requirement, {NAME_FIELD: name}) for requirement in fields
+    )
 
 
-def _holds(stated: Object, values: Mapping[str, str]) -> bool:
-    key, wanted = stated["key"], stated.get("values") or ()
-    held = values.get(key)
-    match stated["operator"]:
+def _matches_requirement(requirement: Object, values: Mapping[str, str]) -> bool:
+    key, required_values = requirement["key"], requirement.get("values") or ()
+    actual = values.get(key)
+    match requirement["operator"]:
         case "In":
-            return held is not None and held in wanted
+            return actual is not None and actual in required_values
         case "NotIn":
-            return held is None or held not in wanted
+            return actual is None or actual not in required_values
         case "Exists":
-            return held is not None
+            return actual is not None
         case "DoesNotExist":
-            return held is None
+            return actual is None
         case "Gt" | "Lt" as operator:
-            return _compares(held, wanted, greater=operator == "Gt")
+            return _compare_integers(actual, required_values, greater=operator == "Gt")
     return False
 
 
-def _compares(held: str | None, wanted: Sequence[str], *, greater: bool) -> bool:
+def _compare_integers(actual: str | None, required_values: Sequence[str], *, greater: bool) -> bool:
     try:
-        ours, theirs = int(held or ""), int(wanted[0])
+        number, bound = int(actual or ""), int(required_values[0])
     except (ValueError, IndexError):
         return False
-    return ours > theirs if greater else ours < theirs
+    return number > bound if greater else number < bound

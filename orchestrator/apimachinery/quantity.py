@@ -7,7 +7,7 @@ from enum import IntEnum
 from functools import lru_cache
 from typing import Any
 
-REMEMBERED = 8192
+CACHE_SIZE = 8192
 """The maximum number of cached results of each parsing function."""
 
 NANO = 10**9
@@ -17,11 +17,11 @@ _FORMAT_WRONG = "quantities must match the regular expression '^([+-]?[0-9.]+)([
 _SUFFIX_WRONG = "unable to parse quantity's suffix"
 _NUMBER_WRONG = "unable to parse numeric part of quantity"
 
-_parts = re.compile(r"([+-]?)([0-9]*)(?:\.([0-9]*))?([eEinumkKMGTP]*[-+]?[0-9]*)").fullmatch
-_exponent = re.compile(r"[eE]([-+]?[0-9]+)").fullmatch
+_match_quantity = re.compile(r"([+-]?)([0-9]*)(?:\.([0-9]*))?([eEinumkKMGTP]*[-+]?[0-9]*)").fullmatch
+_match_exponent = re.compile(r"[eE]([-+]?[0-9]+)").fullmatch
 
 
-class Form(IntEnum):
+class QuantityFormat(IntEnum):
     """The suffix format in which a quantity was written; its canonical text uses the same."""
 
     DECIMAL = 0
@@ -44,22 +44,22 @@ class Quantity:
 
     __slots__ = ("form", "nanos")
 
-    def __init__(self, nanos: int, form: Form = Form.DECIMAL) -> None:
+    def __init__(self, nanos: int, form: QuantityFormat = QuantityFormat.DECIMAL) -> None:
         self.nanos = nanos
         self.form = form
 
     @classmethod
     def parse(cls, text: str | int | float) -> Quantity:
         """Parse a quantity; a number is parsed as its JSON text. Raises ``QuantityError``."""
-        return _parse(text if isinstance(text, str) else _number_text(text))
+        return _parse_quantity(text if isinstance(text, str) else _format_number(text))
 
     @classmethod
-    def of(cls, value: int, form: Form = Form.DECIMAL) -> Quantity:
+    def from_units(cls, value: int, form: QuantityFormat = QuantityFormat.DECIMAL) -> Quantity:
         """A quantity of ``value`` whole units."""
         return cls(value * NANO, form)
 
     @classmethod
-    def of_milli(cls, milli: int, form: Form = Form.DECIMAL) -> Quantity:
+    def from_milli(cls, milli: int, form: QuantityFormat = QuantityFormat.DECIMAL) -> Quantity:
         return cls(milli * 1_000_000, form)
 
     def value(self) -> int:
@@ -115,22 +115,22 @@ class Quantity:
     def __str__(self) -> str:
         if not self.nanos:
             return "0"
-        if self.form is Form.BINARY and abs(self.nanos) >= 1024 * NANO and self.nanos % NANO == 0:
-            return _binary_text(self.nanos // NANO)
-        return _decimal_text(self.nanos, self.form)
+        if self.form is QuantityFormat.BINARY and abs(self.nanos) >= 1024 * NANO and self.nanos % NANO == 0:
+            return _format_binary(self.nanos // NANO)
+        return _format_decimal(self.nanos, self.form)
 
 
 def _round_up(nanos: int, unit: int) -> int:
     return -(-nanos // unit) if nanos >= 0 else nanos // unit
 
 
-def _number_text(number: int | float) -> str:
+def _format_number(number: int | float) -> str:
     if isinstance(number, int):
         return str(number)
     return str(int(number)) if number.is_integer() and abs(number) < 1e15 else repr(number)
 
 
-def _binary_text(value: int) -> str:
+def _format_binary(value: int) -> str:
     power = 0
     while value % 1024 == 0 and power < 6:
         value //= 1024
@@ -138,62 +138,62 @@ def _binary_text(value: int) -> str:
     return f"{value}{_BINARY_NAMES[power]}"
 
 
-def _decimal_text(nanos: int, form: Form) -> str:
+def _format_decimal(nanos: int, form: QuantityFormat) -> str:
     power = -9
     while nanos % 1000 == 0 and power < 18:
         nanos //= 1000
         power += 3
-    if form is Form.EXPONENT:
+    if form is QuantityFormat.EXPONENT:
         return f"{nanos}e{power}" if power else str(nanos)
     return f"{nanos}{_DECIMAL_NAMES[power]}"
 
 
-@lru_cache(REMEMBERED)
-def _parse(text: str) -> Quantity:
-    found = _parts(text)
-    if not text or found is None or (not found[2] and not found[3] and found[4]):
+@lru_cache(CACHE_SIZE)
+def _parse_quantity(text: str) -> Quantity:
+    match = _match_quantity(text)
+    if not text or match is None or (not match[2] and not match[3] and match[4]):
         raise QuantityError(_FORMAT_WRONG)
-    sign, whole, fraction, suffix = found[1], found[2], found[3] or "", found[4]
+    sign, whole, fraction, suffix = match[1], match[2], match[3] or "", match[4]
     if not whole and not fraction:
         raise QuantityError(_NUMBER_WRONG if text.strip("+-") else _FORMAT_WRONG)
-    numerator, form = _scaled(int(whole + fraction), suffix)
+    numerator, form = _scale_by_suffix(int(whole + fraction), suffix)
     nanos = _round_up(numerator, 10 ** len(fraction)) if numerator < 10**80 else MAX_VALUE
-    if form is Form.BINARY:
+    if form is QuantityFormat.BINARY:
         nanos = min(nanos, MAX_VALUE)
         if 0 < nanos < NANO:
-            form = Form.DECIMAL
+            form = QuantityFormat.DECIMAL
     return Quantity(-nanos if sign == "-" else nanos, form)
 
 
-def _scaled(number: int, suffix: str) -> tuple[int, Form]:
-    """``number`` with ``suffix`` in billionths, rounded up, and the format of the suffix."""
+def _scale_by_suffix(number: int, suffix: str) -> tuple[int, QuantityFormat]:
+    """Returns ``number`` scaled by ``suffix`` in billionths, rounded up, and the format of the suffix."""
     if suffix in _DECIMAL:
-        return number * 10 ** (_DECIMAL[suffix] + 9), Form.DECIMAL
+        return number * 10 ** (_DECIMAL[suffix] + 9), QuantityFormat.DECIMAL
     if suffix in _BINARY:
-        return number * 1024 ** _BINARY[suffix] * NANO, Form.BINARY
-    found = _exponent(suffix)
-    if found is None:
+        return number * 1024 ** _BINARY[suffix] * NANO, QuantityFormat.BINARY
+    match = _match_exponent(suffix)
+    if match is None:
         raise QuantityError(_SUFFIX_WRONG)
-    power = max(-100, min(int(found[1]) + 9, 100))
+    power = max(-100, min(int(match[1]) + 9, 100))
     if power >= 0:
-        return number * 10**power, Form.EXPONENT
-    return _round_up(number, 10**-power), Form.EXPONENT
+        return number * 10**power, QuantityFormat.EXPONENT
+    return _round_up(number, 10**-power), QuantityFormat.EXPONENT
 
 
-@lru_cache(REMEMBERED)
-def canonical(text: str) -> str:
+@lru_cache(CACHE_SIZE)
+def canonical_quantity(text: str) -> str:
     """The canonical text of a quantity: ``500m`` for ``0.5``. Raises ``QuantityError``."""
-    return str(_parse(text))
+    return str(_parse_quantity(text))
 
 
-@lru_cache(REMEMBERED)
+@lru_cache(CACHE_SIZE)
 def canonical_milli(text: str) -> str:
-    """Like ``canonical``, but rounded up to thousandths, as Kubernetes stores resource lists."""
-    return str(_parse(text).rounded_to_milli())
+    """Like ``canonical_quantity``, but rounded up to thousandths, as Kubernetes stores resource lists."""
+    return str(_parse_quantity(text).rounded_to_milli())
 
 
-@lru_cache(REMEMBERED)
-def compare(left: Any, right: Any) -> int:
+@lru_cache(CACHE_SIZE)
+def compare_quantities(left: Any, right: Any) -> int:
     """Compare two quantities in JSON form: -1, 0 or 1."""
     a, b = Quantity.parse(left).nanos, Quantity.parse(right).nanos
     return (a > b) - (a < b)

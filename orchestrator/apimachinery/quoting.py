@@ -16,16 +16,16 @@ _ESCAPES = {
 
 
 def quote(text: str) -> str:
-    """``text`` in double quotes, with non-printable characters escaped."""
+    """Returns ``text`` in double quotes, with non-printable characters escaped."""
     if text.isprintable() and '"' not in text and "\\" not in text:
         return f'"{text}"'
-    return f'"{"".join(map(_escape, text))}"'
+    return f'"{"".join(map(_escape_character, text))}"'
 
 
-def _escape(char: str) -> str:
-    known = _ESCAPES.get(char)
-    if known is not None:
-        return known
+def _escape_character(char: str) -> str:
+    escape = _ESCAPES.get(char)
+    if escape is not None:
+        return escape
     if char.isprintable():
         return char
     code = ord(char)

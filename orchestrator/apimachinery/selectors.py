@@ -8,11 +8,19 @@ from functools import lru_cache
 from typing import NoReturn
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, aggregate, forbidden, invalid, not_supported, required
-from orchestrator.apimachinery.names import label_key, label_value
+from orchestrator.apimachinery.field import (
+    FieldError,
+    Path,
+    aggregate_errors,
+    forbidden,
+    invalid,
+    not_supported,
+    required,
+)
+from orchestrator.apimachinery.names import check_label_key, check_label_value
 from orchestrator.apimachinery.quoting import quote
 
-REMEMBERED = 1024
+CACHE_SIZE = 1024
 """The maximum number of parsed selectors that are cached by their text."""
 
 _INT64 = 2**63
@@ -30,42 +38,43 @@ class Requirement:
     __slots__ = ("key", "operator", "values")
 
     def __init__(self, key: str, operator: str, values: Sequence[str] = ()) -> None:
-        """Raises ``SelectorError`` for an invalid key, operator or value, or a wrong number of values."""
+        """Creates a validated requirement. Raises ``SelectorError`` for an invalid key, operator or value, or a wrong
+        number of values."""
         self.key = key
         self.operator = operator
         self.values = tuple(values)
-        errors = self._errors()
+        errors = self._collect_errors()
         if errors:
-            raise SelectorError(aggregate(errors))
+            raise SelectorError(aggregate_errors(errors))
 
-    def _errors(self) -> list[FieldError]:
+    def _collect_errors(self) -> list[FieldError]:
         errors: list[FieldError] = []
-        if texts := label_key(self.key):
+        if texts := check_label_key(self.key):
             errors.append(invalid("key", self.key, "; ".join(texts)))
-        errors.extend(self._value_errors())
+        errors.extend(self._validate_value_count())
         for position, value in enumerate(self.values):
-            if texts := label_value(value):
+            if texts := check_label_value(value):
                 path = Path("values").index(position).key(self.key)
                 errors.append(invalid(path, value, "; ".join(texts)))
         return errors
 
-    def _value_errors(self) -> list[FieldError]:
-        count, shown = len(self.values), list(self.values) or None
+    def _validate_value_count(self) -> list[FieldError]:
+        count, reported_values = len(self.values), list(self.values) or None
         match self.operator:
             case "in" | "notin":
                 text = "for 'in', 'notin' operators, values set can't be empty"
-                return [] if count else [invalid("values", shown, text)]
+                return [] if count else [invalid("values", reported_values, text)]
             case "=" | "==" | "!=":
                 text = "exact-match compatibility requires one single value"
-                return [] if count == 1 else [invalid("values", shown, text)]
+                return [] if count == 1 else [invalid("values", reported_values, text)]
             case "exists" | "!":
                 text = "values set must be empty for exists and does not exist"
-                return [invalid("values", shown, text)] if count else []
+                return [invalid("values", reported_values, text)] if count else []
             case "gt" | "lt":
-                return self._number_errors()
+                return self._validate_integer_values()
         return [not_supported("operator", self.operator, _OPERATORS)]
 
-    def _number_errors(self) -> list[FieldError]:
+    def _validate_integer_values(self) -> list[FieldError]:
         errors: list[FieldError] = []
         if len(self.values) != 1:
             text = "for 'Gt', 'Lt' operators, exactly one value is required"
@@ -74,7 +83,7 @@ class Requirement:
         errors.extend(
             invalid(Path("values").index(position), value, text)
             for position, value in enumerate(self.values)
-            if _integer(value) is None
+            if _parse_int64(value) is None
         )
         return errors
 
@@ -89,7 +98,7 @@ class Requirement:
                 return value is not None
             case "!":
                 return value is None
-        number, limit = _integer(value or ""), _integer(self.values[0])
+        number, limit = _parse_int64(value or ""), _parse_int64(self.values[0])
         if number is None or limit is None:
             return False
         return number > limit if self.operator == "gt" else number < limit
@@ -119,7 +128,7 @@ class Requirement:
         return f"{self.key}{self.operator}{values}"
 
 
-def _integer(text: str) -> int | None:
+def _parse_int64(text: str) -> int | None:
     digits = text[1:] if text[:1] in ("-", "+") else text
     if not digits.isascii() or not digits.isdigit():
         return None
@@ -143,17 +152,17 @@ class Selector:
     def matches(self, labels: Mapping[str, str] | None) -> bool:
         if self.nothing:
             return False
-        have = labels or {}
+        present_labels = labels or {}
         if self._exact is not None:
-            return self._exact <= have.items()
-        return all(requirement.matches(have) for requirement in self.requirements)
+            return self._exact <= present_labels.items()
+        return all(requirement.matches(present_labels) for requirement in self.requirements)
 
     @property
     def empty(self) -> bool:
         """Whether the selector matches everything."""
         return not self.nothing and not self.requirements
 
-    def exact(self) -> dict[str, str]:
+    def exact_matches(self) -> dict[str, str]:
         """The labels that must equal a single value; an index can look them up."""
         return {
             requirement.key: requirement.values[0]
@@ -184,10 +193,12 @@ def from_label_selector(selector: Object | None) -> Selector:
         return NOTHING
     requirements = [Requirement(key, "=", (value,)) for key, value in (selector.get("matchLabels") or {}).items()]
     for expression in selector.get("matchExpressions") or ():
-        word = expression.get("operator", "")
-        if word not in _FROM_OBJECT:
-            raise SelectorError(f"{quote(word)} is not a valid label selector operator")
-        requirements.append(Requirement(expression.get("key", ""), _FROM_OBJECT[word], expression.get("values") or ()))
+        operator = expression.get("operator", "")
+        if operator not in _FROM_OBJECT:
+            raise SelectorError(f"{quote(operator)} is not a valid label selector operator")
+        requirements.append(
+            Requirement(expression.get("key", ""), _FROM_OBJECT[operator], expression.get("values") or ())
+        )
     return Selector(requirements)
 
 
@@ -198,8 +209,8 @@ def validate_label_selector(selector: Object | None, path: Path) -> list[FieldEr
         return errors
     labels = path.child("matchLabels")
     for key, value in (selector.get("matchLabels") or {}).items():
-        errors.extend(invalid(labels, key, text) for text in label_key(key))
-        errors.extend(invalid(labels, value, text) for text in label_value(value))
+        errors.extend(invalid(labels, key, text) for text in check_label_key(key))
+        errors.extend(invalid(labels, value, text) for text in check_label_value(value))
     for position, expression in enumerate(selector.get("matchExpressions") or ()):
         _validate_expression(expression, path.child("matchExpressions").index(position), errors)
     return errors
@@ -218,13 +229,13 @@ def _validate_expression(expression: Object, path: Path, errors: list[FieldError
     else:
         errors.append(invalid(path.child("operator"), operator or "", "not a valid selector operator"))
     key = expression.get("key", "")
-    errors.extend(invalid(path.child("key"), key, text) for text in label_key(key))
+    errors.extend(invalid(path.child("key"), key, text) for text in check_label_key(key))
     for position, value in enumerate(values):
         place = path.child("values").index(position)
-        errors.extend(invalid(place, value, text) for text in label_value(value))
+        errors.extend(invalid(place, value, text) for text in check_label_value(value))
 
 
-def selector_text(selector: Object | None) -> str:
+def format_selector(selector: Object | None) -> str:
     """Format a label selector like the wide columns of ``kubectl get``."""
     if selector is None:
         return "<none>"
@@ -235,34 +246,34 @@ def selector_text(selector: Object | None) -> str:
     return text or "<none>"
 
 
-_token = re.compile(r"[ \t\r\n]*(?:(?P<symbol>[=!(),<>]+)|(?P<word>[^=!(),<> \t\r\n]+)|$)").match
+_match_token = re.compile(r"[ \t\r\n]*(?:(?P<symbol>[=!(),<>]+)|(?P<word>[^=!(),<> \t\r\n]+)|$)").match
 _SYMBOLS = ("==", "!=", "!", "=", ",", "(", ")", "<", ">")
 _SYMBOL_OPERATORS = {"=": "=", "==": "==", "!=": "!=", ">": "gt", "<": "lt"}
 _BINARY_TEXT = "in, notin, =, ==, !=, gt, lt"
 
 
-def _tokens(text: str) -> list[str]:
+def _tokenize_selector(text: str) -> list[str]:
     """Split the text into words and symbols, with "" at the end. Among adjacent symbols the longest match wins."""
     tokens: list[str] = []
     position = 0
     while position < len(text):
-        found = _token(text, position)
-        assert found is not None
-        position = found.end()
-        if found["word"]:
-            tokens.append(found["word"])
-        symbols = found["symbol"] or ""
+        match = _match_token(text, position)
+        assert match is not None
+        position = match.end()
+        if match["word"]:
+            tokens.append(match["word"])
+        symbols = match["symbol"] or ""
         while symbols:
-            symbol = next(known for known in _SYMBOLS if symbols.startswith(known))
+            symbol = next(candidate for candidate in _SYMBOLS if symbols.startswith(candidate))
             tokens.append(symbol)
             symbols = symbols[len(symbol) :]
     tokens.append("")
     return tokens
 
 
-class _Parser:
+class _SelectorParser:
     def __init__(self, text: str) -> None:
-        self.tokens = _tokens(text)
+        self.tokens = _tokenize_selector(text)
         self.position = 0
 
     def peek(self) -> str:
@@ -277,49 +288,49 @@ class _Parser:
         requirements: list[Requirement] = []
         while (token := self.peek()) != "":
             if not _is_word(token) and token != "!":
-                _fail(token, ", expected: !, identifier, or 'end of string'")
+                _raise_unexpected_token(token, ", expected: !, identifier, or 'end of string'")
             try:
-                requirements.append(self.requirement())
+                requirements.append(self.parse_requirement())
             except SelectorError as error:
                 raise SelectorError(f"unable to parse requirement: {error}") from None
             token = self.take()
             if token == "":
                 break
             if token != ",":
-                _fail(token, ", expected: ',' or 'end of string'")
+                _raise_unexpected_token(token, ", expected: ',' or 'end of string'")
             if not _is_word(self.peek()) and self.peek() != "!":
-                _fail(self.peek(), ", expected: identifier after ','")
+                _raise_unexpected_token(self.peek(), ", expected: identifier after ','")
         return requirements
 
-    def requirement(self) -> Requirement:
+    def parse_requirement(self) -> Requirement:
         token = self.take()
         absent = token == "!"
         key = self.take() if absent else token
         if not _is_word(key):
-            _fail(key, ", expected: identifier")
-        if texts := label_key(key):
+            _raise_unexpected_token(key, ", expected: identifier")
+        if texts := check_label_key(key):
             raise SelectorError(str(invalid("<nil>", key, "; ".join(texts))))
         if absent or self.peek() in ("", ","):
             return Requirement(key, "!" if absent else "exists")
         operator = self.take()
         if operator in ("in", "notin"):
-            return Requirement(key, operator, sorted(self.values()))
+            return Requirement(key, operator, sorted(self.parse_value_set()))
         if operator not in _SYMBOL_OPERATORS:
-            _fail(operator, f", expected: {_BINARY_TEXT}")
-        return Requirement(key, _SYMBOL_OPERATORS[operator], (self.exact_value(),))
+            _raise_unexpected_token(operator, f", expected: {_BINARY_TEXT}")
+        return Requirement(key, _SYMBOL_OPERATORS[operator], (self.parse_exact_value(),))
 
-    def exact_value(self) -> str:
+    def parse_exact_value(self) -> str:
         if self.peek() in ("", ","):
             return ""
         token = self.take()
         if not _is_word(token):
-            _fail(token, ", expected: identifier")
+            _raise_unexpected_token(token, ", expected: identifier")
         return token
 
-    def values(self) -> set[str]:
+    def parse_value_set(self) -> set[str]:
         token = self.take()
         if token != "(":
-            _fail(token, " expected: '('")
+            _raise_unexpected_token(token, " expected: '('")
         values: set[str] = set()
         wants_word = True
         while (token := self.take()) != ")":
@@ -328,9 +339,11 @@ class _Parser:
                     values.add("")
                 wants_word = True
             elif not wants_word:
-                _fail(token, ", expected: ',' or ')'")
+                _raise_unexpected_token(token, ", expected: ',' or ')'")
             elif not _is_word(token):
-                _fail(token, ", expected: ',', or identifier" if values else ", expected: ',', ')' or identifier")
+                _raise_unexpected_token(
+                    token, ", expected: ',', or identifier" if values else ", expected: ',', ')' or identifier"
+                )
             else:
                 values.add(token)
                 wants_word = False
@@ -343,11 +356,11 @@ def _is_word(token: str) -> bool:
     return token != "" and token[0] not in "=!(),<>"
 
 
-def _fail(found: str, rest: str) -> NoReturn:
-    raise SelectorError(f"found '{found}'{rest}")
+def _raise_unexpected_token(token: str, expectation: str) -> NoReturn:
+    raise SelectorError(f"found '{token}'{expectation}")
 
 
-@lru_cache(REMEMBERED)
-def parse_labels(text: str) -> Selector:
+@lru_cache(CACHE_SIZE)
+def parse_label_selector(text: str) -> Selector:
     """Parse a selector such as ``app=web,tier in (a,b),!old``. Raises ``SelectorError``."""
-    return Selector(_Parser(text).parse()) if text else EVERYTHING
+    return Selector(_SelectorParser(text).parse()) if text else EVERYTHING

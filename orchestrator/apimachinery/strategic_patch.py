@@ -28,13 +28,13 @@ def _merge_map(original: Object, patch: Object, type: Shape | None) -> Object:
     directive = patch.get(DIRECTIVE)
     if directive is not None:
         if directive == "replace":
-            replaced: Object = _plain({key: value for key, value in patch.items() if key != DIRECTIVE})
+            replaced: Object = _strip_directives({key: value for key, value in patch.items() if key != DIRECTIVE})
             return replaced
         if directive == "delete":
             return {}
         if directive != "merge":
-            raise PatchError(f"unknown patch type: {directive} in map: {go_text(patch)}")
-    result = _retained(original, patch)
+            raise PatchError(f"unknown patch type: {directive} in map: {format_go_value(patch)}")
+    result = _apply_retain_keys(original, patch)
     orders = {key[len(ORDER_PREFIX) :]: value for key, value in patch.items() if key.startswith(ORDER_PREFIX)}
     for key, value in patch.items():
         if key in (DIRECTIVE, RETAIN_KEYS) or key.startswith(ORDER_PREFIX):
@@ -44,11 +44,11 @@ def _merge_map(original: Object, patch: Object, type: Shape | None) -> Object:
         else:
             _merge_field(result, key, value, type, orders.pop(key, None))
     for key, order in orders.items():
-        _reorder(result, key, order, type)
+        _apply_element_order(result, key, order, type)
     return result
 
 
-def _retained(original: Object, patch: Object) -> Object:
+def _apply_retain_keys(original: Object, patch: Object) -> Object:
     """A copy of ``original``. If the patch has a ``$retainKeys`` directive, the copy has only the listed keys."""
     keep = patch.get(RETAIN_KEYS)
     if keep is None:
@@ -61,7 +61,7 @@ def _retained(original: Object, patch: Object) -> Object:
     return {key: value for key, value in original.items() if key in keep}
 
 
-def _field_type(type: Shape | None, key: str) -> Shape | None:
+def _get_field_type(type: Shape | None, key: str) -> Shape | None:
     if type is None:
         return None
     field = type.fields.get(key)
@@ -74,37 +74,39 @@ def _merge_field(result: Object, key: str, value: Any, type: Shape | None, order
     if value is None:
         result.pop(key, None)
         return
-    known = result.get(key)
-    below = _field_type(type, key)
-    if isinstance(known, dict) and isinstance(value, dict):
-        if below is not None and "replace" in below.strategies:
-            result[key] = _plain(value)
+    existing = result.get(key)
+    field_type = _get_field_type(type, key)
+    if isinstance(existing, dict) and isinstance(value, dict):
+        if field_type is not None and "replace" in field_type.strategies:
+            result[key] = _strip_directives(value)
         else:
-            result[key] = _merge_map(known, value, below)
-    elif isinstance(value, list) and (isinstance(known, list) or order is not None):
-        result[key] = _merge_list(known if isinstance(known, list) else [], value, below, order)
+            result[key] = _merge_map(existing, value, field_type)
+    elif isinstance(value, list) and (isinstance(existing, list) or order is not None):
+        result[key] = _merge_list(existing if isinstance(existing, list) else [], value, field_type, order)
     else:
-        result[key] = _plain(value)
+        result[key] = _strip_directives(value)
 
 
 def _merge_list(original: list[Any], patch: list[Any], type: Shape | None, order: list[Any] | None) -> list[Any]:
     if type is None or "merge" not in type.strategies:
-        return [item if not isinstance(item, dict) else _plain(item) for item in patch]
+        return [item if not isinstance(item, dict) else _strip_directives(item) for item in patch]
     if not any(isinstance(item, dict) for item in (*patch, *original)):
-        merged = list({_comparable(item): item for item in reversed([*original, *patch])}.values())[::-1]
-        return _ordered(merged, patch if order is None else order, original, _comparable)
+        merged = list({_make_hashable(item): item for item in reversed([*original, *patch])}.values())[::-1]
+        return _order_elements(merged, patch if order is None else order, original, _make_hashable)
     key = type.merge_key
     if not key:
         raise PatchError("cannot merge lists of maps without a merge key")
-    replaced, rest, patch = _special(original, patch, key)
+    replaced, rest, patch = _apply_element_directives(original, patch, key)
     if replaced:
-        return [_plain(item) for item in patch]
-    _demand_keys(rest, key, type.items)
+        return [_strip_directives(item) for item in patch]
+    _require_merge_keys(rest, key, type.items)
     merged = _merge_elements(rest, patch, key, type.items)
-    return _ordered(merged, patch if order is None else order, original, lambda item: _comparable(item.get(key)))
+    return _order_elements(
+        merged, patch if order is None else order, original, lambda item: _make_hashable(item.get(key))
+    )
 
 
-def _special(original: list[Any], patch: list[Any], key: str) -> tuple[bool, list[Any], list[Any]]:
+def _apply_element_directives(original: list[Any], patch: list[Any], key: str) -> tuple[bool, list[Any], list[Any]]:
     """Process ``$patch`` directives in list elements.
 
     Returns whether to replace the list, the original without deleted elements, and the patch without directives.
@@ -112,7 +114,7 @@ def _special(original: list[Any], patch: list[Any], key: str) -> tuple[bool, lis
     rest, items, replaced = original, [], False
     for item in patch:
         if not isinstance(item, dict):
-            lists = f"[{go_text(original)} {go_text(patch)}]"
+            lists = f"[{format_go_value(original)} {format_go_value(patch)}]"
             raise PatchError(f"list element types are not identical: {lists}")
         directive = item.get(DIRECTIVE)
         if directive is None:
@@ -120,107 +122,114 @@ def _special(original: list[Any], patch: list[Any], key: str) -> tuple[bool, lis
         elif directive == "replace":
             replaced = True
         elif directive == "delete":
-            gone = _key_of(item, key)
-            rest = [known for known in rest if key not in known or known[key] != gone]
+            deleted_key = _get_merge_key(item, key)
+            rest = [existing for existing in rest if key not in existing or existing[key] != deleted_key]
         elif directive == "merge":
             raise PatchError("merging not yet supported")
         else:
-            raise PatchError(f"unknown patch type: {directive} in map: {go_text(item)}")
+            raise PatchError(f"unknown patch type: {directive} in map: {format_go_value(item)}")
     return replaced, rest, items
 
 
-def _key_of(item: Object, key: str) -> Any:
+def _get_merge_key(item: Object, key: str) -> Any:
     if key not in item:
-        raise PatchError(f"map: {go_text(item)} does not contain declared merge key: {key}")
+        raise PatchError(f"map: {format_go_value(item)} does not contain declared merge key: {key}")
     return item[key]
 
 
-def _demand_keys(original: list[Any], key: str, type: Shape | None) -> None:
-    """Raises ``PatchError`` if a stored element lacks its key. One that Go writes even when empty is never missing."""
+def _require_merge_keys(original: list[Any], key: str, type: Shape | None) -> None:
+    """Checks that each stored element has its merge key, and raises ``PatchError`` otherwise. A key that Go writes even
+    when empty is never missing."""
     field = type.fields.get(key) if type is not None else None
     if field is not None and field.flags & OMIT_EMPTY:
         for item in original:
-            _key_of(item, key)
+            _get_merge_key(item, key)
 
 
 def _merge_elements(original: list[Any], patch: list[Any], key: str, type: Shape | None) -> list[Any]:
     merged = list(original)
     for item in patch:
-        wanted = _key_of(item, key)
-        for position, known in enumerate(merged):
-            if key in known and known[key] == wanted:
-                merged[position] = _merge_map(known, item, type)
+        merge_key = _get_merge_key(item, key)
+        for position, existing in enumerate(merged):
+            if key in existing and existing[key] == merge_key:
+                merged[position] = _merge_map(existing, item, type)
                 break
         else:
-            merged.append(_plain(item))
+            merged.append(_strip_directives(item))
     return merged
 
 
-def _ordered(merged: list[Any], order: list[Any], live: list[Any], key_of: Callable[[Any], Any]) -> list[Any]:
+def _order_elements(merged: list[Any], order: list[Any], live: list[Any], key_of: Callable[[Any], Any]) -> list[Any]:
     """Sort merged elements: those in ``order`` in that order, the others between them by their position in ``live``."""
-    wanted = [key_of(item) for item in order]
-    rank = {key: position for position, key in reversed(list(enumerate(wanted)))}
-    stood = {key_of(item): position for position, item in reversed(list(enumerate(live)))}
-    mine = sorted((item for item in merged if key_of(item) in rank), key=lambda item: rank[key_of(item)])
+    order_keys = [key_of(item) for item in order]
+    rank = {key: position for position, key in reversed(list(enumerate(order_keys)))}
+    live_positions = {key_of(item): position for position, item in reversed(list(enumerate(live)))}
+    ordered = sorted((item for item in merged if key_of(item) in rank), key=lambda item: rank[key_of(item)])
     others = sorted(
-        (item for item in merged if key_of(item) not in rank), key=lambda item: stood.get(key_of(item), len(stood))
+        (item for item in merged if key_of(item) not in rank),
+        key=lambda item: live_positions.get(key_of(item), len(live_positions)),
     )
     result: list[Any] = []
-    left = right = 0
-    while left < len(others) and right < len(mine):
-        first, second = stood.get(key_of(others[left])), stood.get(key_of(mine[right]))
+    other_index = ordered_index = 0
+    while other_index < len(others) and ordered_index < len(ordered):
+        first, second = (
+            live_positions.get(key_of(others[other_index])),
+            live_positions.get(key_of(ordered[ordered_index])),
+        )
         if first is not None and second is not None and first < second:
-            result.append(others[left])
-            left += 1
+            result.append(others[other_index])
+            other_index += 1
         else:
-            result.append(mine[right])
-            right += 1
-    return [*result, *others[left:], *mine[right:]]
+            result.append(ordered[ordered_index])
+            ordered_index += 1
+    return [*result, *others[other_index:], *ordered[ordered_index:]]
 
 
-def _comparable(key: Any) -> Any:
+def _make_hashable(key: Any) -> Any:
     """A hashable form of a merge key: a list or map becomes text. Such keys are invalid, and are refused later."""
-    return go_text(key) if isinstance(key, (list, dict)) else key
+    return format_go_value(key) if isinstance(key, (list, dict)) else key
 
 
-def _reorder(result: Object, key: str, order: Any, type: Shape | None) -> None:
+def _apply_element_order(result: Object, key: str, order: Any, type: Shape | None) -> None:
     """Apply ``$setElementOrder`` to a list that the patch does not change otherwise."""
-    known = result.get(key)
-    below = _field_type(type, key)
-    if not isinstance(known, list) or not isinstance(order, list) or below is None:
+    existing = result.get(key)
+    field_type = _get_field_type(type, key)
+    if not isinstance(existing, list) or not isinstance(order, list) or field_type is None:
         return
-    merge_key = below.merge_key
+    merge_key = field_type.merge_key
     if merge_key:
-        result[key] = _ordered(known, order, known, lambda item: _comparable(item.get(merge_key)))
+        result[key] = _order_elements(existing, order, existing, lambda item: _make_hashable(item.get(merge_key)))
     else:
-        result[key] = _ordered(known, order, known, _comparable)
+        result[key] = _order_elements(existing, order, existing, _make_hashable)
 
 
 def _delete_primitives(result: Object, key: str, values: Any) -> None:
     if not isinstance(values, list):
         raise PatchError("invalid patch format of primitive list")
-    known = result.get(key)
-    if isinstance(known, list):
-        result[key] = [item for item in known if item not in values]
+    existing = result.get(key)
+    if isinstance(existing, list):
+        result[key] = [item for item in existing if item not in values]
 
 
-def _plain(value: Any) -> Any:
+def _strip_directives(value: Any) -> Any:
     """A value of the patch without directives and nulls, for a field that is new or replaced."""
     if isinstance(value, dict):
         if value.get(DIRECTIVE) == "delete":
             return {}
-        return {key: _plain(item) for key, item in value.items() if item is not None and not key.startswith("$")}
+        return {
+            key: _strip_directives(item) for key, item in value.items() if item is not None and not key.startswith("$")
+        }
     if isinstance(value, list):
-        return [_plain(item) for item in value if not (isinstance(item, dict) and DIRECTIVE in item)]
+        return [_strip_directives(item) for item in value if not (isinstance(item, dict) and DIRECTIVE in item)]
     return value
 
 
-def go_text(value: Any) -> str:
+def format_go_value(value: Any) -> str:
     """Format a value like Go's ``%v``: ``map[a:1 b:[x y]]``."""
     if isinstance(value, dict):
-        return f"map[{' '.join(f'{key}:{go_text(value[key])}' for key in sorted(value))}]"
+        return f"map[{' '.join(f'{key}:{format_go_value(value[key])}' for key in sorted(value))}]"
     if isinstance(value, list):
-        return f"[{' '.join(map(go_text, value))}]"
+        return f"[{' '.join(map(format_go_value, value))}]"
     if value is None:
         return "<nil>"
     return str(value).lower() if isinstance(value, bool) else str(value)

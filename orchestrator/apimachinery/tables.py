@@ -29,16 +29,17 @@ class Column(msgspec.Struct, frozen=True):
         }
 
 
-def definitions(columns: Sequence[Column]) -> list[Object]:
+def column_definitions(columns: Sequence[Column]) -> list[Object]:
     return [column.definition() for column in columns]
 
 
-def row(cells: list[Any], obj: Object | None = None) -> Object:
-    """A row. ``obj`` depends on the parameter ``includeObject``: the complete object, its ``partial`` form, or None."""
+def build_row(cells: list[Any], obj: Object | None = None) -> Object:
+    """A row. ``obj`` depends on the parameter ``includeObject``: the complete object, its ``partial_object_metadata``
+    form, or None."""
     return {"cells": cells} if obj is None else {"cells": cells, "object": obj}
 
 
-def partial(obj: Object) -> Object:
+def partial_object_metadata(obj: Object) -> Object:
     """The ``PartialObjectMetadata`` of an object."""
     return {
         "kind": "PartialObjectMetadata",
@@ -47,7 +48,7 @@ def partial(obj: Object) -> Object:
     }
 
 
-def table(
+def build_table(
     columns: Sequence[Column],
     rows: Iterable[Object],
     revision: int,
@@ -65,6 +66,6 @@ def table(
         "kind": "Table",
         "apiVersion": "meta.k8s.io/v1",
         "metadata": meta,
-        "columnDefinitions": definitions(columns),
+        "columnDefinitions": column_definitions(columns),
         "rows": list(rows),
     }

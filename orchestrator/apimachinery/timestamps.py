@@ -5,30 +5,30 @@ from __future__ import annotations
 from datetime import UTC, datetime, timedelta
 from functools import lru_cache
 
-REMEMBERED = 4096
+CACHE_SIZE = 4096
 """The maximum number of cached timestamps; objects created in the same second share one."""
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
-@lru_cache(REMEMBERED)
-def _second(second: int) -> str:
+@lru_cache(CACHE_SIZE)
+def _format_whole_second(second: int) -> str:
     return (_EPOCH + timedelta(seconds=second)).isoformat()[:19] + "Z"
 
 
 def rfc3339(seconds: float) -> str:
     """Format a ``metav1.Time``, without fractions of a second: ``2026-01-02T03:04:05Z``."""
-    return _second(int(seconds // 1))
+    return _format_whole_second(int(seconds // 1))
 
 
 def rfc3339_micro(seconds: float) -> str:
     """Format a ``metav1.MicroTime``, used by leases and events: ``2026-01-02T03:04:05.000006Z``."""
     micros = round(seconds * 1_000_000)
     whole, fraction = divmod(micros, 1_000_000)
-    return f"{_second(whole)[:-1]}.{fraction:06d}Z"
+    return f"{_format_whole_second(whole)[:-1]}.{fraction:06d}Z"
 
 
-@lru_cache(REMEMBERED)
+@lru_cache(CACHE_SIZE)
 def parse_time(text: str) -> float:
     """Parse an RFC 3339 timestamp to Unix seconds. Raises ``ValueError``."""
     if len(text) < 20 or text[10] not in "Tt":
@@ -47,34 +47,34 @@ def short_duration(seconds: float) -> str:
         return f"{total}s"
     minutes, rest_seconds = divmod(total, 60)
     if minutes < 10:
-        return _pair(minutes, "m", rest_seconds, "s")
+        return _format_two_units(minutes, "m", rest_seconds, "s")
     if minutes < 60 * 3:
         return f"{minutes}m"
     hours, rest_minutes = divmod(minutes, 60)
     if hours < 8:
-        return _pair(hours, "h", rest_minutes, "m")
+        return _format_two_units(hours, "h", rest_minutes, "m")
     if hours < 48:
         return f"{hours}h"
-    return _days(hours)
+    return _format_days(hours)
 
 
-def _days(hours: int) -> str:
+def _format_days(hours: int) -> str:
     days, rest_hours = divmod(hours, 24)
     if hours < 24 * 8:
-        return _pair(days, "d", rest_hours, "h")
+        return _format_two_units(days, "d", rest_hours, "h")
     if hours < 24 * 365 * 2:
         return f"{days}d"
     years, rest_days = divmod(days, 365)
     if hours < 24 * 365 * 8:
-        return _pair(years, "y", rest_days, "d")
+        return _format_two_units(years, "y", rest_days, "d")
     return f"{years}y"
 
 
-def _pair(first: int, first_unit: str, second: int, second_unit: str) -> str:
+def _format_two_units(first: int, first_unit: str, second: int, second_unit: str) -> str:
     return f"{first}{first_unit}{second}{second_unit}" if second else f"{first}{first_unit}"
 
 
-def age(timestamp: str | None, now: float) -> str:
+def format_age(timestamp: str | None, now: float) -> str:
     """The time since ``timestamp``, or ``<unknown>`` without one."""
     if not timestamp:
         return "<unknown>"

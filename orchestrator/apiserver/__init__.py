@@ -7,7 +7,7 @@ Keeps no state that it cannot rebuild from the store. Imports ``api`` (the schem
 |---|---|
 | ``http`` | the HTTPS front end: bytes become requests |
 | ``server`` | the actor; the place where everything below is put together |
-| ``authn``, ``gatekeeper``, ``authorizer``, ``rbac`` | who the caller is, and what the caller may do |
+| ``authn``, ``request_authenticator``, ``authorizer``, ``rbac`` | who the caller is, and what the caller may do |
 | ``authentication``, ``authorization`` | issuers of tokens and webhooks, where they are configured |
 | ``nodes`` | the same for kubelets that connect over HTTPS |
 | ``flowcontrol``, ``fairness`` | how many requests run at once: of callers over HTTPS, and of components |

@@ -8,8 +8,8 @@ from typing import Any, Protocol
 
 from actors import Clock
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.storage import Storage, encoded_of
-from orchestrator.apiserver.tokens import Claims, InvalidToken, Tokens
+from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.tokens import InvalidToken, TokenClaims, TokenSigner
 from orchestrator.client.protocol import Identity
 
 ANONYMOUS = Identity("system:anonymous", ("system:unauthenticated",))
@@ -41,7 +41,7 @@ def certificate_identity(subject: Mapping[str, Any]) -> Identity | None:
     return Identity(user, (*groups, AUTHENTICATED), since=since)
 
 
-def account_identity(claims: Claims) -> Identity:
+def account_identity(claims: TokenClaims) -> Identity:
     groups = (ACCOUNTS, f"{ACCOUNTS}:{claims.namespace}", AUTHENTICATED)
     extra = {"authentication.kubernetes.io/credential-id": [f"JTI={claims.id}"]}
     for key, value in (
@@ -55,18 +55,18 @@ def account_identity(claims: Claims) -> Identity:
     return Identity(f"{ACCOUNT_USER}{claims.namespace}:{claims.account}", groups, claims.account_uid, extra)
 
 
-Known = tuple[Identity, tuple[str, ...]]
+TokenIdentity = tuple[Identity, tuple[str, ...]]
 """The identity behind a token, and the audiences it is good for."""
 
 
 class TokenReader(Protocol):
     """Reads one kind of bearer tokens, which are good for the audiences of the API server."""
 
-    async def identity(self, token: str) -> Identity | None:
+    async def authenticate(self, token: str) -> Identity | None:
         """The user of a token; None if the token is of another kind. Raises ``Unauthenticated``."""
 
 
-class Authenticator:
+class TokenAuthenticator:
     """Reads service account tokens, and passes all other tokens to ``others``, which may be replaced.
 
     ``tokens`` None: there is no key, and every service account token is refused. ``audiences`` are those of the API
@@ -75,8 +75,8 @@ class Authenticator:
 
     def __init__(
         self,
-        tokens: Tokens | None,
-        storage: Storage,
+        tokens: TokenSigner | None,
+        storage: StoreClient,
         clock: Clock,
         others: Sequence[TokenReader] = (),
         audiences: Sequence[str] = (),
@@ -87,41 +87,42 @@ class Authenticator:
         self.others = tuple(others)
         self._audiences = frozenset(audiences)
 
-    async def identity(self, token: str, audiences: Sequence[str]) -> Known:
-        """Raises ``Unauthenticated``."""
+    async def authenticate(self, token: str, audiences: Sequence[str]) -> TokenIdentity:
+        """Returns the identity behind a bearer token, and those of ``audiences`` for which the token is valid. Raises
+        ``Unauthenticated``."""
         try:
-            return await self._account(token, audiences)
-        except Unauthenticated as refusal:
-            why = refusal
-        own = tuple(audience for audience in audiences if audience in self._audiences)
-        for reader in self.others if own else ():
+            return await self._authenticate_service_account(token, audiences)
+        except Unauthenticated as error:
+            last_error = error
+        server_audiences = tuple(audience for audience in audiences if audience in self._audiences)
+        for reader in self.others if server_audiences else ():
             try:
-                found = await reader.identity(token)
-            except Unauthenticated as refusal:
-                why = refusal
+                identity = await reader.authenticate(token)
+            except Unauthenticated as error:
+                last_error = error
             else:
-                if found is not None:
-                    return found, own
-        raise why
+                if identity is not None:
+                    return identity, server_audiences
+        raise last_error
 
-    async def _account(self, token: str, audiences: Sequence[str]) -> Known:
+    async def _authenticate_service_account(self, token: str, audiences: Sequence[str]) -> TokenIdentity:
         if self._tokens is None:
             raise Unauthenticated("this server reads no tokens")
         try:
             claims = self._tokens.read(token, self._clock.time())
-        except InvalidToken as why:
-            known = token.count(".") == 2
-            raise Unauthenticated(f"[invalid bearer token, {why}]" if known else "invalid bearer token") from why
-        good = tuple(audience for audience in audiences if audience in claims.audiences)
-        if not good:
+        except InvalidToken as error:
+            is_jwt = token.count(".") == 2
+            raise Unauthenticated(f"[invalid bearer token, {error}]" if is_jwt else "invalid bearer token") from error
+        valid_audiences = tuple(audience for audience in audiences if audience in claims.audiences)
+        if not valid_audiences:
             raise Unauthenticated(
                 f'[invalid bearer token, token audiences ["{" ".join(claims.audiences)}"] is invalid for the target '
                 f'audiences ["{" ".join(audiences)}"]]'
             )
-        await self._check_bound(claims)
-        return account_identity(claims), good
+        await self._check_bound_objects(claims)
+        return account_identity(claims), valid_audiences
 
-    async def _check_bound(self, claims: Claims) -> None:
+    async def _check_bound_objects(self, claims: TokenClaims) -> None:
         """Check that the objects to which the token is bound still exist with the same uid. Raises
         ``Unauthenticated``."""
         namespace = claims.namespace
@@ -136,16 +137,16 @@ class Authenticator:
         reply = await self._storage.get([key for key, _ in bound])
         for (key, uid), value in zip(bound, reply.values, strict=True):
             if value is None or encoded_of(value).decode_metadata().get("uid") != uid:
-                why = f"service account token has been invalidated: {key} is gone"
-                raise Unauthenticated(f"[invalid bearer token, {why}]")
+                reason = f"service account token has been invalidated: {key} is gone"
+                raise Unauthenticated(f"[invalid bearer token, {reason}]")
 
 
-def groups_of_user(user: str, groups: Iterable[str]) -> tuple[str, ...]:
+def impersonated_groups(user: str, groups: Iterable[str]) -> tuple[str, ...]:
     """The groups of an impersonated user. A service account gets its default groups if none are given."""
-    given = tuple(groups)
-    if user.startswith(ACCOUNT_USER) and not given:
+    user_groups = tuple(groups)
+    if user.startswith(ACCOUNT_USER) and not user_groups:
         namespace = user.removeprefix(ACCOUNT_USER).partition(":")[0]
-        given = (ACCOUNTS, f"{ACCOUNTS}:{namespace}")
+        user_groups = (ACCOUNTS, f"{ACCOUNTS}:{namespace}")
     if user == ANONYMOUS.user:
-        return given or ANONYMOUS.groups
-    return given if AUTHENTICATED in given else (*given, AUTHENTICATED)
+        return user_groups or ANONYMOUS.groups
+    return user_groups if AUTHENTICATED in user_groups else (*user_groups, AUTHENTICATED)

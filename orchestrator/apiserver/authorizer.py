@@ -9,18 +9,18 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.field_selectors import parse_fields
+from orchestrator.apimachinery.field_selectors import parse_field_selector
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.selectors import SelectorError
 from orchestrator.apiserver.call import Call
-from orchestrator.apiserver.nodes.feed import Feed
-from orchestrator.apiserver.nodes.rules import any_node_may, decide
-from orchestrator.apiserver.rbac import SUPERUSERS, Attributes, Rbac, nameless
-from orchestrator.client.joining import REMOVED
+from orchestrator.apiserver.nodes.feed import NodeRelationsWatcher
+from orchestrator.apiserver.nodes.rules import any_node_may, authorize_node_request
+from orchestrator.apiserver.rbac import SUPERUSERS, RbacAuthorizer, RequestAttributes, strip_object_name
+from orchestrator.client.joining import NODE_REMOVED_MESSAGE
 from orchestrator.client.protocol import Identity, Request, Target, Verb
 
 if TYPE_CHECKING:
-    from orchestrator.apiserver.authorization.chain import Chain
+    from orchestrator.apiserver.authorization.chain import AuthorizerChain
 
 NODES = "system:nodes"
 NODE_USER = "system:node:"
@@ -37,152 +37,168 @@ class Authorizer:
     objects.
     """
 
-    def __init__(self, rbac: Rbac, *, enabled: bool, feed: Feed | None = None) -> None:
+    def __init__(self, rbac: RbacAuthorizer, *, enabled: bool, feed: NodeRelationsWatcher | None = None) -> None:
         self.rbac = rbac
         self.enabled = enabled
         self._feed = feed
-        self.chain: Chain | None = None
+        self.chain: AuthorizerChain | None = None
         """The configured authorizers for callers over HTTPS; None means the node authorizer and RBAC."""
 
-    def allows(self, who: Identity, asked: Attributes) -> str | None:
-        """The reason why the request is allowed, or None. If ``waits(who)`` is true, call ``prepare`` first."""
+    def allows(self, identity: Identity, attributes: RequestAttributes) -> str | None:
+        """The reason why the request is allowed, or None. If ``needs_prepare(identity)`` is true, call ``prepare``
+        first."""
         if not self.enabled:
             return ""
-        if self._is_removed(who):
+        if self._is_removed_node(identity):
             return None
-        if self.chain is not None and who.remote:
-            opinion = self.chain.decide(who, asked)
+        if self.chain is not None and identity.remote:
+            opinion = self.chain.decide(identity, attributes)
             return opinion.reason if opinion.allowed else None
-        if NODES in who.groups and self.node_allows(who, asked) is not None:
+        if NODES in identity.groups and self.node_allows(identity, attributes) is not None:
             return ""
-        return self.rbac.allows(who, asked)
+        return self.rbac.allows(identity, attributes)
 
-    def _is_removed(self, who: Identity) -> bool:
-        """Whether ``who`` is a node that somebody has deleted. Neither RBAC nor a webhook allows it anything then."""
-        node = node_of(who) if who.remote and self._feed is not None else ""
-        return bool(node) and self._feed is not None and self._feed.relations.is_removed(node, who.since)
+    def _is_removed_node(self, identity: Identity) -> bool:
+        """Whether ``identity`` is a node that somebody has deleted. Neither RBAC nor a webhook allows it anything
+        then."""
+        node = node_name_of(identity) if identity.remote and self._feed is not None else ""
+        return bool(node) and self._feed is not None and self._feed.relations.is_removed(node, identity.since)
 
-    def node_allows(self, who: Identity, asked: Attributes) -> str | None:
+    def node_allows(self, identity: Identity, attributes: RequestAttributes) -> str | None:
         """The decision of the node authorizer."""
-        return "" if node_of(who) and self._against_node(who, asked) is None else None
+        return "" if node_name_of(identity) and self._get_node_denial_reason(identity, attributes) is None else None
 
-    def _against_node(self, who: Identity, asked: Attributes) -> str | None:
+    def _get_node_denial_reason(self, identity: Identity, attributes: RequestAttributes) -> str | None:
         """The reason why the node authorizer does not allow a node's request, or None."""
-        if not who.remote:
-            return None if trusted_node_may(who, asked) else ""
-        return "" if self._feed is None else decide(self._feed.relations, node_of(who), asked)
+        if not identity.remote:
+            return None if trusted_node_may(identity, attributes) else ""
+        return (
+            ""
+            if self._feed is None
+            else authorize_node_request(self._feed.relations, node_name_of(identity), attributes)
+        )
 
-    def waits(self, who: Identity) -> bool:
-        """Whether decisions about ``who`` need facts that have to be fetched first."""
-        if not who.remote or not self.enabled:
+    def needs_prepare(self, identity: Identity) -> bool:
+        """Whether decisions about ``identity`` need data that has to be fetched first."""
+        if not identity.remote or not self.enabled:
             return False
-        return (self.chain is not None and self.chain.asks) or (self._feed is not None and bool(node_of(who)))
+        return (self.chain is not None and self.chain.has_webhook) or (
+            self._feed is not None and bool(node_name_of(identity))
+        )
 
-    async def prepare(self, who: Identity, asked: Sequence[Attributes]) -> None:
-        """Fetch what ``allows`` needs to decide about these requests of ``who``."""
-        if self._feed is not None and (node := node_of(who)):
-            await self._feed.prepare(node, asked)
+    async def prepare(self, identity: Identity, requests: Sequence[RequestAttributes]) -> None:
+        """Fetch what ``allows`` needs to decide about these requests of ``identity``."""
+        if self._feed is not None and (node := node_name_of(identity)):
+            await self._feed.prepare(node, requests)
         if self.chain is not None:
-            await self.chain.prepare(who, asked)
+            await self.chain.prepare(identity, requests)
 
-    async def decide(self, who: Identity, asked: Attributes) -> str | None:
+    async def decide(self, identity: Identity, attributes: RequestAttributes) -> str | None:
         """Like ``allows``, but calls ``prepare`` first if necessary."""
-        if self.waits(who):
-            await self.prepare(who, [asked])
-        return self.allows(who, asked)
+        if self.needs_prepare(identity):
+            await self.prepare(identity, [attributes])
+        return self.allows(identity, attributes)
 
-    async def demand(self, who: Identity, asked: Attributes) -> None:
-        """Raises Forbidden."""
-        if await self.decide(who, asked) is None:
-            raise self.denied(who, asked)
+    async def require_allowed(self, identity: Identity, attributes: RequestAttributes) -> None:
+        """Authorizes a request, after fetching the data that the decision needs. Raises Forbidden if it is denied."""
+        if await self.decide(identity, attributes) is None:
+            raise self.build_forbidden_error(identity, attributes)
 
-    def check(self, call: Call) -> None:
-        """Raises Forbidden."""
-        asked = attributes_of(call.request)
-        if self.allows(call.identity, asked) is None:
-            raise self.denied(call.identity, asked)
+    def authorize_call(self, call: Call) -> None:
+        """Authorizes the request of a call without fetching any data. Raises Forbidden if it is denied."""
+        attributes = attributes_of(call.request)
+        if self.allows(call.identity, attributes) is None:
+            raise self.build_forbidden_error(call.identity, attributes)
 
-    def denied(self, who: Identity, asked: Attributes) -> errors.StatusError:
+    def build_forbidden_error(self, identity: Identity, attributes: RequestAttributes) -> errors.StatusError:
         """The Forbidden error for a request that ``allows`` refused."""
-        return errors.forbidden(asked.group, asked.resource, asked.name, self.why_not(who, asked))
+        return errors.forbidden(
+            attributes.group, attributes.resource, attributes.name, self.format_denial(identity, attributes)
+        )
 
-    def why_not(self, who: Identity, asked: Attributes) -> str:
+    def format_denial(self, identity: Identity, attributes: RequestAttributes) -> str:
         """Kubernetes' message for a forbidden request, with the reason from the node authorizer or a webhook."""
-        reason = self.reason_against(who, asked)
-        return sentence(who, asked) + (f": {reason}" if reason else "")
+        reason = self.get_denial_reason(identity, attributes)
+        return format_forbidden_message(identity, attributes) + (f": {reason}" if reason else "")
 
-    def reason_against(self, who: Identity, asked: Attributes) -> str:
+    def get_denial_reason(self, identity: Identity, attributes: RequestAttributes) -> str:
         """What the node authorizer or a webhook says about a refused request; "" if they say nothing."""
-        if self._is_removed(who):
-            return f"node {quote(node_of(who))} {REMOVED}: it can join again with a new token"
-        said = [self._against_node(who, asked) or ""] if node_of(who) else []
-        if self.chain is not None and who.remote:
-            said.append(self.chain.decide(who, asked).reason)
-        return "\n".join(filter(None, said))
+        if self._is_removed_node(identity):
+            return f"node {quote(node_name_of(identity))} {NODE_REMOVED_MESSAGE}: it can join again with a new token"
+        reasons = [self._get_node_denial_reason(identity, attributes) or ""] if node_name_of(identity) else []
+        if self.chain is not None and identity.remote:
+            reasons.append(self.chain.decide(identity, attributes).reason)
+        return "\n".join(filter(None, reasons))
 
-    def allows_any_name(self, who: Identity, request: Request) -> bool:
-        """Whether ``who`` may do this to every object of the target's kind and namespace.
+    def allows_any_name(self, identity: Identity, request: Request) -> bool:
+        """Whether ``identity`` may do this to every object of the target's kind and namespace.
 
         False: each name has to be authorized by itself.
         """
         target = request.target
-        if target.resource == "namespaces" or self.waits(who):
+        if target.resource == "namespaces" or self.needs_prepare(identity):
             return False
-        if NODES in who.groups and (who.remote or target.resource in OWNED_BY_NODES):
+        if NODES in identity.groups and (identity.remote or target.resource in OWNED_BY_NODES):
             return False
-        return self.allows(who, nameless(attributes_of_target(request.verb, target))) is not None
+        return self.allows(identity, strip_object_name(attributes_of_target(request.verb, target))) is not None
 
-    def trusts(self, who: Identity) -> bool:
-        """Whether ``who`` may grant any permission."""
-        return not self.enabled or SUPERUSERS in who.groups
-
-
-def node_of(who: Identity) -> str:
-    """The name of the node whose kubelet ``who`` is; "" for anybody else."""
-    return who.user.removeprefix(NODE_USER) if NODES in who.groups and who.user.startswith(NODE_USER) else ""
+    def may_grant_anything(self, identity: Identity) -> bool:
+        """Whether ``identity`` may grant any permission."""
+        return not self.enabled or SUPERUSERS in identity.groups
 
 
-def is_restricted(who: Identity) -> bool:
+def node_name_of(identity: Identity) -> str:
+    """The name of the node whose kubelet ``identity`` is; "" for anybody else."""
+    return (
+        identity.user.removeprefix(NODE_USER)
+        if NODES in identity.groups and identity.user.startswith(NODE_USER)
+        else ""
+    )
+
+
+def is_restricted(identity: Identity) -> bool:
     """Whether NodeRestriction applies: to kubelets that connect over HTTPS."""
-    return who.remote and NODES in who.groups
+    return identity.remote and NODES in identity.groups
 
 
-def attributes_of(request: Request) -> Attributes:
-    asked = attributes_of_target(request.verb, request.target)
+def attributes_of(request: Request) -> RequestAttributes:
+    attributes = attributes_of_target(request.verb, request.target)
     text = request.options.field_selector
-    return selecting(asked, text) if text and request.verb in COLLECTIONS else asked
+    return add_field_selector(attributes, text) if text and request.verb in COLLECTIONS else attributes
 
 
-def attributes_of_target(verb: str, target: Target) -> Attributes:
+def attributes_of_target(verb: str, target: Target) -> RequestAttributes:
     namespace = target.name if target.resource == "namespaces" and not target.group else target.namespace
-    return Attributes(verb, target.group, target.version, target.resource, target.subresource, namespace, target.name)
+    return RequestAttributes(
+        verb, target.group, target.version, target.resource, target.subresource, namespace, target.name
+    )
 
 
-def selecting(asked: Attributes, text: str) -> Attributes:
-    """Adds the field selector ``text`` to ``asked``. A list or watch that selects one name is authorized by that
+def add_field_selector(attributes: RequestAttributes, text: str) -> RequestAttributes:
+    """Adds the field selector ``text`` to ``attributes``. A list or watch that selects one name is authorized by that
     name."""
     try:
-        exact = parse_fields(text).exact()
+        exact = parse_field_selector(text).exact_matches()
     except SelectorError:  # the verb's handler reports the invalid selector later
-        return asked
-    change = partial(msgspec.structs.replace, asked, fields=tuple(exact.items()))
+        return attributes
+    change = partial(msgspec.structs.replace, attributes, fields=tuple(exact.items()))
     name = exact.get("metadata.name", "")
-    return change(name=name) if name and not asked.name and asked.verb in ("list", "watch") else change()
+    return change(name=name) if name and not attributes.name and attributes.verb in ("list", "watch") else change()
 
 
-def trusted_node_may(who: Identity, asked: Attributes) -> bool:
+def trusted_node_may(identity: Identity, attributes: RequestAttributes) -> bool:
     """The permissions of Podium's own nodes: those of every node, without writes to another node's Node, Lease or
     CSINode."""
-    own = asked.resource not in OWNED_BY_NODES or asked.verb in ("get", "list", "watch")
-    if not own and asked.name and asked.name != who.user.removeprefix(NODE_USER):
+    own = attributes.resource not in OWNED_BY_NODES or attributes.verb in ("get", "list", "watch")
+    if not own and attributes.name and attributes.name != identity.user.removeprefix(NODE_USER):
         return False
-    return any_node_may(asked.verb, asked.group, asked.resource, asked.subresource)
+    return any_node_may(attributes.verb, attributes.group, attributes.resource, attributes.subresource)
 
 
-def sentence(who: Identity, asked: Attributes) -> str:
+def format_forbidden_message(identity: Identity, attributes: RequestAttributes) -> str:
     """As Kubernetes says it: User "u" cannot list resource "pods" in API group "" in the namespace "n"."""
-    if asked.path:
-        return f"User {quote(who.user)} cannot {asked.verb} path {quote(asked.path)}"
-    where = f"in the namespace {quote(asked.namespace)}" if asked.namespace else "at the cluster scope"
-    what = f"resource {quote(asked.full_resource)} in API group {quote(asked.group)}"
-    return f"User {quote(who.user)} cannot {asked.verb} {what} {where}"
+    if attributes.path:
+        return f"User {quote(identity.user)} cannot {attributes.verb} path {quote(attributes.path)}"
+    scope = f"in the namespace {quote(attributes.namespace)}" if attributes.namespace else "at the cluster scope"
+    resource_text = f"resource {quote(attributes.full_resource)} in API group {quote(attributes.group)}"
+    return f"User {quote(identity.user)} cannot {attributes.verb} {resource_text} {scope}"

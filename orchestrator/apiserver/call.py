@@ -10,7 +10,7 @@ import msgspec
 from actors import Ref
 from orchestrator.api.schema import Resource, Subresource
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.encoded import Encoded, Object
+from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apiserver.keys import list_prefix, object_key
 from orchestrator.client.protocol import Identity, Options, Request, Response, Verb
 from orchestrator.store.protocol import WatchFrame
@@ -75,19 +75,19 @@ class Call:
         self.name = target.name
         self.subresource = target.subresource
 
-    def about(self, resource: Resource, request: Request) -> Call:
+    def for_resource(self, resource: Resource, request: Request) -> Call:
         """The same caller's request for another resource. Both calls share one list of warnings."""
         call = Call(self.identity, request, resource, self.now, self.subscriber, self.tag)
         call.warnings, call.record = self.warnings, self.record
         return call
 
-    def with_options(self, options: Options) -> None:
+    def replace_options(self, options: Options) -> None:
         """Replace the options from the query with ``options``, which also include those from the request body."""
         self.request = msgspec.structs.replace(self.request, options=options)
         self.options = options
 
     @property
-    def below(self) -> Subresource | None:
+    def subresource_info(self) -> Subresource | None:
         return self.resource.subresources.get(self.subresource)
 
     @property
@@ -101,9 +101,9 @@ class Call:
     @property
     def manager(self) -> str:
         """The field manager that will own what this call changes."""
-        return self.options.field_manager or manager_of(self.identity.user)
+        return self.options.field_manager or default_field_manager(self.identity.user)
 
-    def body(self) -> Any:
+    def decode_body(self) -> Any:
         """The decoded body, a new value at each call; None when there is none."""
         return _decode(self.request.body) if self.request.body else None
 
@@ -113,12 +113,12 @@ class Call:
     def conflict(self, name: str = "") -> errors.StatusError:
         return errors.conflict(self.resource.group, self.resource.plural, name or self.name)
 
-    def forbidden(self, why: str, name: str = "") -> errors.StatusError:
-        return errors.forbidden(self.resource.group, self.resource.plural, name or self.name, why)
+    def forbidden(self, reason: str, name: str = "") -> errors.StatusError:
+        return errors.forbidden(self.resource.group, self.resource.plural, name or self.name, reason)
 
 
 @lru_cache(MAX_USERS)
-def manager_of(user: str) -> str:
+def default_field_manager(user: str) -> str:
     """The field manager of a request that names none: upstream's name for the component with this user name.
 
     Tools rely on these names (``managedFieldsManagers``)."""
@@ -128,15 +128,15 @@ def manager_of(user: str) -> str:
     return "unknown"
 
 
-def failure(error: errors.StatusError, warnings: list[str] | None = None) -> Response:
+def error_response(error: errors.StatusError, warnings: list[str] | None = None) -> Response:
     """The response to a refused request."""
     return Response(error.code, body=_encode(error.status), warnings=tuple(warnings or ()))
 
 
-def answer(obj: Object, code: int = 200, warnings: list[str] | None = None) -> Response:
+def body_response(obj: Object, code: int = 200, warnings: list[str] | None = None) -> Response:
     """A response whose body is not a stored object."""
     return Response(code, body=_encode(obj), warnings=tuple(warnings or ()))
 
 
-def stored(encoded: Encoded, code: int = 200, warnings: list[str] | None = None) -> Response:
+def stored_object_response(encoded: EncodedObject, code: int = 200, warnings: list[str] | None = None) -> Response:
     return Response(code, encoded.revision, encoded, warnings=tuple(warnings or ()))

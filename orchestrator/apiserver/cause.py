@@ -10,14 +10,14 @@ from orchestrator.client.protocol import Cause
 _encode = msgspec.msgpack.Encoder().encode
 
 
-def cause_of(trace: Trace | None, actor: str, own: Cause | None = None) -> bytes:
+def encode_cause(trace: Trace | None, actor: str, request_cause: Cause | None = None) -> bytes:
     """MessagePack of ``[actor, key, parent revision]``.
 
-    ``actor`` is used where the trace names no actor. The cause that a request names (``own``) takes precedence over the
-    trace. Revision 0 means that a user's request or a timer started the chain.
+    ``actor`` is used where the trace names no actor. The cause that a request names (``request_cause``) takes
+    precedence over the trace. Revision 0 means that a user's request or a timer started the chain.
     """
-    if own is not None:
-        return _encode([(trace and trace.actor) or actor, own.key, own.revision])
+    if request_cause is not None:
+        return _encode([(trace and trace.actor) or actor, request_cause.key, request_cause.revision])
     if trace is None:
         return _encode([actor, "", 0])
     return _encode([trace.actor or actor, trace.key, trace.revision])

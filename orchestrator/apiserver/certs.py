@@ -27,7 +27,7 @@ SKEW = datetime.timedelta(hours=1)
 """Certificates are valid from this long before their creation, to tolerate clock skew."""
 
 
-class Pair(NamedTuple):
+class CertKeyPair(NamedTuple):
     """A certificate and its private key, both as PEM."""
 
     certificate: bytes
@@ -43,7 +43,7 @@ class Pair(NamedTuple):
         write_secret(folder / f"{name}.key", self.key)
 
     @classmethod
-    def load(cls, folder: Path, name: str) -> Pair | None:
+    def load(cls, folder: Path, name: str) -> CertKeyPair | None:
         """Read the pair; None if it does not exist."""
         certificate, key = folder / f"{name}.crt", folder / f"{name}.key"
         return cls(certificate.read_bytes(), key.read_bytes()) if certificate.exists() and key.exists() else None
@@ -82,49 +82,53 @@ def load_key(pem: bytes) -> EllipticCurvePrivateKey:
     return key
 
 
-def make_ca(now: datetime.datetime, name: str = "podium") -> Pair:
+def make_ca(now: datetime.datetime, name: str = "podium") -> CertKeyPair:
     """A self-signed CA."""
     from cryptography import x509
 
     key = new_key()
-    subject = _name(name, ())
-    builder = _builder(subject, subject, key, now, CA_DAYS)
+    subject = _build_subject_name(name, ())
+    builder = _make_certificate_builder(subject, subject, key, now, CA_DAYS)
     builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
-    builder = builder.add_extension(_usage(signs_certificates=True), critical=True)
+    builder = builder.add_extension(_build_key_usage(signs_certificates=True), critical=True)
     identifier = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
-    return _signed(builder.add_extension(identifier, critical=False), key, key)
+    return _sign_certificate(builder.add_extension(identifier, critical=False), key, key)
 
 
-def make_serving(
-    ca: Pair, now: datetime.datetime, hosts: Sequence[str], user: str = "kube-apiserver", groups: Sequence[str] = ()
-) -> Pair:
+def make_serving_cert(
+    ca: CertKeyPair,
+    now: datetime.datetime,
+    hosts: Sequence[str],
+    user: str = "kube-apiserver",
+    groups: Sequence[str] = (),
+) -> CertKeyPair:
     """A server's certificate for these host names and IP addresses."""
     from cryptography import x509
     from cryptography.x509.oid import ExtendedKeyUsageOID
 
-    names: list[x509.GeneralName] = [_general(host) for host in dict.fromkeys(hosts)]
+    names: list[x509.GeneralName] = [_build_alternative_name(host) for host in dict.fromkeys(hosts)]
     extra = x509.SubjectAlternativeName(names)
-    return _issue(ca, now, user, groups, ExtendedKeyUsageOID.SERVER_AUTH, extra)
+    return _issue_certificate(ca, now, user, groups, ExtendedKeyUsageOID.SERVER_AUTH, extra)
 
 
-def make_client(ca: Pair, now: datetime.datetime, user: str, groups: Sequence[str] = ()) -> Pair:
+def make_client_cert(ca: CertKeyPair, now: datetime.datetime, user: str, groups: Sequence[str] = ()) -> CertKeyPair:
     """A client certificate that authenticates ``user`` with ``groups``."""
     from cryptography.x509.oid import ExtendedKeyUsageOID
 
-    return _issue(ca, now, user, groups, ExtendedKeyUsageOID.CLIENT_AUTH, None)
+    return _issue_certificate(ca, now, user, groups, ExtendedKeyUsageOID.CLIENT_AUTH, None)
 
 
-def make_node(ca: Pair, now: datetime.datetime, name: str) -> Pair:
+def make_member_cert(ca: CertKeyPair, now: datetime.datetime, name: str) -> CertKeyPair:
     """The certificate of a store member, for connections to and from other members."""
     from cryptography import x509
     from cryptography.x509.oid import ExtendedKeyUsageOID
 
     names = x509.SubjectAlternativeName([x509.DNSName(name)])
-    both = (ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH)
-    return _issue(ca, now, name, (), both, names)
+    purposes = (ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH)
+    return _issue_certificate(ca, now, name, (), purposes, names)
 
 
-def server_context(serving: Pair, ca: Pair, folder: Path, name: str = "apiserver") -> ssl.SSLContext:
+def server_context(serving: CertKeyPair, ca: CertKeyPair, folder: Path, name: str = "apiserver") -> ssl.SSLContext:
     """A server-side TLS context with optional client certificates. Saves ``serving`` in ``folder`` as ``name``."""
     import ssl
 
@@ -139,18 +143,20 @@ def server_context(serving: Pair, ca: Pair, folder: Path, name: str = "apiserver
     return context
 
 
-def kubeconfig(server: str, ca: Pair, client: Pair, name: str = "podium") -> Object:
+def build_kubeconfig(server: str, ca: CertKeyPair, client: CertKeyPair, name: str = "podium") -> Object:
     """A kubeconfig with embedded certificates and key."""
     return {
         "apiVersion": "v1",
         "kind": "Config",
-        "clusters": [{"name": name, "cluster": {"server": server, "certificate-authority-data": _b64(ca.certificate)}}],
+        "clusters": [
+            {"name": name, "cluster": {"server": server, "certificate-authority-data": _encode_base64(ca.certificate)}}
+        ],
         "users": [
             {
                 "name": f"{name}-admin",
                 "user": {
-                    "client-certificate-data": _b64(client.certificate),
-                    "client-key-data": _b64(client.key),
+                    "client-certificate-data": _encode_base64(client.certificate),
+                    "client-key-data": _encode_base64(client.key),
                 },
             }
         ],
@@ -165,24 +171,26 @@ def serving_hosts(service_address: str, cluster_domain: str, hosts: Sequence[str
     return [*hosts, "localhost", "127.0.0.1", *service, service_address]
 
 
-def _issue(ca: Pair, now: datetime.datetime, user: str, groups: Sequence[str], purpose: Any, extra: Any) -> Pair:
+def _issue_certificate(
+    ca: CertKeyPair, now: datetime.datetime, user: str, groups: Sequence[str], purpose: Any, extra: Any
+) -> CertKeyPair:
     from cryptography import x509
 
     issuer = x509.load_pem_x509_certificate(ca.certificate)
     issuer_key, key = load_key(ca.key), new_key()
-    builder = _builder(_name(user, groups), issuer.subject, key, now, CERT_DAYS)
+    builder = _make_certificate_builder(_build_subject_name(user, groups), issuer.subject, key, now, CERT_DAYS)
     builder = builder.add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-    builder = builder.add_extension(_usage(signs_certificates=False), critical=True)
+    builder = builder.add_extension(_build_key_usage(signs_certificates=False), critical=True)
     purposes = purpose if isinstance(purpose, tuple) else (purpose,)
     builder = builder.add_extension(x509.ExtendedKeyUsage(purposes), critical=False)
     authority = x509.AuthorityKeyIdentifier.from_issuer_public_key(issuer_key.public_key())
     builder = builder.add_extension(authority, critical=False)
     if extra is not None:
         builder = builder.add_extension(extra, critical=False)
-    return _signed(builder, key, issuer_key)
+    return _sign_certificate(builder, key, issuer_key)
 
 
-def _builder(
+def _make_certificate_builder(
     subject: x509.Name, issuer: x509.Name, key: EllipticCurvePrivateKey, now: datetime.datetime, days: int
 ) -> x509.CertificateBuilder:
     from cryptography import x509
@@ -198,14 +206,16 @@ def _builder(
     )
 
 
-def _signed(builder: x509.CertificateBuilder, key: EllipticCurvePrivateKey, signer: EllipticCurvePrivateKey) -> Pair:
+def _sign_certificate(
+    builder: x509.CertificateBuilder, key: EllipticCurvePrivateKey, signer: EllipticCurvePrivateKey
+) -> CertKeyPair:
     from cryptography.hazmat.primitives import hashes, serialization
 
     certificate = builder.sign(signer, hashes.SHA256())
-    return Pair(certificate.public_bytes(serialization.Encoding.PEM), key_pem(key))
+    return CertKeyPair(certificate.public_bytes(serialization.Encoding.PEM), key_pem(key))
 
 
-def _usage(*, signs_certificates: bool) -> x509.KeyUsage:
+def _build_key_usage(*, signs_certificates: bool) -> x509.KeyUsage:
     from cryptography import x509
 
     return x509.KeyUsage(
@@ -221,7 +231,7 @@ def _usage(*, signs_certificates: bool) -> x509.KeyUsage:
     )
 
 
-def _name(user: str, groups: Sequence[str]) -> x509.Name:
+def _build_subject_name(user: str, groups: Sequence[str]) -> x509.Name:
     from cryptography import x509
     from cryptography.x509.oid import NameOID
 
@@ -229,7 +239,7 @@ def _name(user: str, groups: Sequence[str]) -> x509.Name:
     return x509.Name([*organizations, x509.NameAttribute(NameOID.COMMON_NAME, user)])
 
 
-def _general(host: str) -> x509.GeneralName:
+def _build_alternative_name(host: str) -> x509.GeneralName:
     from cryptography import x509
 
     try:
@@ -238,5 +248,5 @@ def _general(host: str) -> x509.GeneralName:
         return x509.DNSName(host)
 
 
-def _b64(data: bytes) -> str:
+def _encode_base64(data: bytes) -> str:
     return base64.b64encode(data).decode()

@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from orchestrator.apiserver.admission.pod_security.policy import NO_SETTINGS, Settings
+from orchestrator.apiserver.admission.pod_security.policy import NO_SETTINGS, PodSecuritySettings
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
 
 if TYPE_CHECKING:
     from orchestrator.apiserver.audit.settings import AuditSettings
     from orchestrator.apiserver.authentication.configuration import AuthenticationConfiguration
     from orchestrator.apiserver.authorization.configuration import Authorizers
-    from orchestrator.apiserver.service import Service
+    from orchestrator.apiserver.service import WebhookService
 
 GIT_VERSION = "v1.37.2+podium"
 """The Kubernetes release whose API is served; clients compare major and minor with their own."""
@@ -43,7 +43,8 @@ ADMISSION_ORDER = (
 
 @dataclass(frozen=True, slots=True)
 class ServerConfig:
-    """Changing a setting needs a new server. Only the authentication and authorization files are reloaded."""
+    """The settings of an API server. Changing a setting needs a new server; only the authentication and authorization
+    files are reloaded."""
 
     service_cidr: str = "10.96.0.0/16"
     node_port_first: int = 30000
@@ -59,8 +60,8 @@ class ServerConfig:
     """Issuers of tokens, and the paths that are open to callers without credentials."""
     authentication_file: str = ""
     """The file that ``authentication`` was read from. The server reloads it when it changes."""
-    token_webhook: tuple[Service, float] | None = None
-    """The webhook that authenticates bearer tokens, and the number of seconds for which its answers are cached."""
+    token_webhook: tuple[WebhookService, float] | None = None
+    """The webhook that authenticates bearer tokens, and the number of seconds for which its responses are cached."""
     authorizers: Authorizers | None = None
     """The authorizers for callers over HTTPS; None means the node authorizer and RBAC."""
     authorization_file: str = ""
@@ -68,7 +69,7 @@ class ServerConfig:
     bootstrap_tokens: bool = True
     """Whether Secrets of the type ``bootstrap.kubernetes.io/token`` authenticate."""
     admission: tuple[str, ...] = ADMISSION_ORDER
-    pod_security: Settings = NO_SETTINGS
+    pod_security: PodSecuritySettings = NO_SETTINGS
     advertise_address: str = "127.0.0.1"
     advertise_port: int = 6443
     authority: str = ""

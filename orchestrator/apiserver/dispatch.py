@@ -15,36 +15,37 @@ from orchestrator.client.protocol import Response, Verb
 Handler = Callable[[Call], Awaitable[Response]]
 
 
-class Handlers:
-    """Selects a request's handler. ``by_verb`` has the handlers for resources, ``below`` those for subresources."""
+class HandlerTable:
+    """Selects a request's handler. ``by_verb`` has the handlers for resources, and ``by_subresource`` those for
+    subresources."""
 
     def __init__(
         self,
         by_verb: Mapping[Verb, Handler],
-        below: Mapping[tuple[str, Verb], Handler],
+        by_subresource: Mapping[tuple[str, Verb], Handler],
         review: Handler,
-        measured: Handler,
+        metrics: Handler,
         components: Handler,
     ) -> None:
         self._by_verb = by_verb
-        self._below = below
+        self._by_subresource = by_subresource
         self._review = review
-        self._measured = measured
+        self._metrics = metrics
         self._components = components
 
-    def of(self, call: Call) -> Handler:
-        """Raises MethodNotAllowed."""
+    def select_handler(self, call: Call) -> Handler:
+        """Returns the handler for a call. Raises MethodNotAllowed if there is none."""
         resource = call.resource
         if call.subresource:
-            found = self._below.get((call.subresource, call.verb))
+            handler = self._by_subresource.get((call.subresource, call.verb))
         elif not isinstance(resource, CustomResource) and resource.kind in REVIEWS:
-            found = self._review
+            handler = self._review
         elif resource.group == METRICS_GROUP:
-            found = self._measured
+            handler = self._metrics
         elif resource.plural == COMPONENTS and not resource.group and call.verb in (Verb.GET, Verb.LIST):
-            found = self._components
+            handler = self._components
         else:
-            found = self._by_verb.get(call.verb)
-        if found is None:
+            handler = self._by_verb.get(call.verb)
+        if handler is None:
             raise errors.method_not_allowed(resource.group, resource.plural, call.verb)
-        return found
+        return handler

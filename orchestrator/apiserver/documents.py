@@ -10,7 +10,7 @@ import msgspec
 T = TypeVar("T")
 
 
-def read(path: Path, document_type: type[T], api_version: str, kind: str) -> T:
+def read_config_file(path: Path, document_type: type[T], api_version: str, kind: str) -> T:
     """Read a YAML file into ``document_type``. The document must have this ``api_version`` and ``kind``.
 
     Raises ValueError, whose message names the file and the field.
@@ -25,9 +25,9 @@ def read(path: Path, document_type: type[T], api_version: str, kind: str) -> T:
         raise ValueError(f"{path} is not YAML: {' '.join(str(error).split())}") from error
     if not isinstance(document, dict):
         raise ValueError(f"{path}: expected a mapping, found {type(document).__name__}")
-    found = (document.pop("apiVersion", ""), document.pop("kind", ""))
-    if found != (api_version, kind):
-        raise ValueError(f"{path}: expected {kind} of {api_version}, found {found[1]} of {found[0]}")
+    type_meta = (document.pop("apiVersion", ""), document.pop("kind", ""))
+    if type_meta != (api_version, kind):
+        raise ValueError(f"{path}: expected {kind} of {api_version}, found {type_meta[1]} of {type_meta[0]}")
     document.pop("metadata", None)
     try:
         return msgspec.convert(document, document_type)
@@ -35,7 +35,7 @@ def read(path: Path, document_type: type[T], api_version: str, kind: str) -> T:
         raise ValueError(f"{path}: {error}") from error
 
 
-def check(path: Path, faults: list[str]) -> None:
-    """Raises ValueError if the list of validation errors, ``faults``, is not empty."""
-    if faults:
-        raise ValueError(f"{path}: {'; '.join(faults)}")
+def raise_config_errors(path: Path, messages: list[str]) -> None:
+    """Reports the validation errors of a configuration file: raises ValueError if ``messages`` is not empty."""
+    if messages:
+        raise ValueError(f"{path}: {'; '.join(messages)}")

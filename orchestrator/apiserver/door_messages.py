@@ -1,4 +1,4 @@
-"""Messages from ``HttpDoor`` to the API server other than API requests, such as authentication and discovery."""
+"""Messages from ``HttpServer`` to the API server other than API requests, such as authentication and discovery."""
 
 from __future__ import annotations
 
@@ -7,10 +7,10 @@ from typing import Any
 import msgspec
 
 from actors import Ask, Ref, Tell
-from orchestrator.api.custom.catalog import Definitions
-from orchestrator.apiserver.aggregation.definition import AggregatedApi, ServedBy
+from orchestrator.api.custom.catalog import DefinitionChanges
+from orchestrator.apiserver.aggregation.definition import AggregatedApi, AggregatedServer
 from orchestrator.client.node_requests import NodeRequest
-from orchestrator.client.protocol import ClientRequest, Identity, Origin, Target
+from orchestrator.client.protocol import ClientRequest, Identity, RequestOrigin, Target
 
 
 class Authenticated(msgspec.Struct, frozen=True, array_like=True):
@@ -96,7 +96,8 @@ class PastChange(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Timeline(msgspec.Struct, frozen=True, array_like=True):
-    """``changes`` has the newest first. Older changes may exist before the revision ``next``; 0 means none do."""
+    """A page of past changes, the newest first. Older changes may exist before the revision ``next``; 0 means none
+    do."""
 
     changes: list[PastChange]
     next: int = 0
@@ -117,7 +118,7 @@ class ReadTimeline(Ask[Timeline], wire_name="orchestrator.apiserver.door_message
     components: bool = True
 
 
-class FoundMoment(msgspec.Struct, frozen=True, array_like=True):
+class FoundRevision(msgspec.Struct, frozen=True, array_like=True):
     """The state at ``revision``, at the time ``at`` in Unix seconds; or ``status``, the error response."""
 
     revision: int = 0
@@ -125,8 +126,8 @@ class FoundMoment(msgspec.Struct, frozen=True, array_like=True):
     status: dict[str, Any] | None = None
 
 
-class FindPast(Ask[FoundMoment], wire_name="orchestrator.apiserver.door_messages.FindPast"):
-    """Find the revision of an earlier moment: a revision, a time in RFC 3339, or how long ago."""
+class FindRevision(Ask[FoundRevision], wire_name="orchestrator.apiserver.door_messages.FindPast"):
+    """Find the revision of an earlier point in time: a revision, a time in RFC 3339, or how long ago."""
 
     text: str
 
@@ -150,14 +151,15 @@ class SessionOpened(msgspec.Struct, frozen=True, array_like=True):
 
 
 class OpenSession(Ask[SessionOpened], wire_name="orchestrator.apiserver.door_messages.OpenSession"):
-    """Exchange the one-time code of a login link for a token. ``tab`` is passed to ``Sessions.open``."""
+    """Exchange the one-time code of a login link for a token. ``tab`` is passed to ``SessionIssuer.open``."""
 
     code: str
     tab: str = ""
 
 
 class Authorized(msgspec.Struct, frozen=True, array_like=True):
-    """``status``: the error response, or None if the caller is authorized. ``flow``: as in ``Response``."""
+    """The reply to ``Authorize``. ``status`` is the error response, or None if the caller is authorized. ``flow`` is as
+    in ``Response``."""
 
     status: dict[str, Any] | None
     flow: tuple[str, str] | None = None
@@ -171,12 +173,12 @@ class Authorize(Ask[Authorized], wire_name="orchestrator.apiserver.door_messages
     path: str
 
 
-class Report(Tell, wire_name="orchestrator.apiserver.door_messages.Report"):
+class ReportAuditStage(Tell, wire_name="orchestrator.apiserver.door_messages.Report"):
     """Record a stage of an HTTPS request that the server does not answer itself: a path, a stream, or a request that
     was refused before it got there. ``path`` is "" for a resource.
     """
 
-    origin: Origin
+    origin: RequestOrigin
     identity: Identity | None
     verb: str
     target: Target | None
@@ -186,11 +188,11 @@ class Report(Tell, wire_name="orchestrator.apiserver.door_messages.Report"):
     status: dict[str, Any] | None = None
 
 
-class Fetched(msgspec.Struct, frozen=True, array_like=True):
+class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
     body: dict[str, Any] | None
 
 
-class Fetch(Ask[Fetched], wire_name="orchestrator.apiserver.door_messages.Fetch"):
+class FetchServerInfo(Ask[ServerInfo], wire_name="orchestrator.apiserver.door_messages.Fetch"):
     """Fetch the document ``jwks`` or ``openid`` of the token issuer, the readiness (``ready``), or the metrics of the
     priority levels (``flows``)."""
 
@@ -198,17 +200,17 @@ class Fetch(Ask[Fetched], wire_name="orchestrator.apiserver.door_messages.Fetch"
 
 
 DEFINE_SECONDS = 600.0
-"""How long a ``Define`` waits for a change."""
+"""How long a ``GetDefinitions`` waits for a change."""
 
 
-class Defined(msgspec.Struct, frozen=True, array_like=True):
+class DefinitionsReply(msgspec.Struct, frozen=True, array_like=True):
     """The CustomResourceDefinitions that changed since the requested generation; None if nothing did."""
 
-    definitions: Definitions | None = None
+    definitions: DefinitionChanges | None = None
     aggregated: list[AggregatedApi] = []
 
 
-class Define(Ask[Defined], wire_name="orchestrator.apiserver.door_messages.Define"):
+class GetDefinitions(Ask[DefinitionsReply], wire_name="orchestrator.apiserver.door_messages.Define"):
     """Get the CustomResourceDefinitions and aggregated APIs if they are newer than ``generation``.
 
     ``wait``: answer when they are, or after ``DEFINE_SECONDS``.
@@ -218,7 +220,7 @@ class Define(Ask[Defined], wire_name="orchestrator.apiserver.door_messages.Defin
     wait: bool = False
 
 
-class Located(msgspec.Struct, frozen=True, array_like=True):
+class PodLocation(msgspec.Struct, frozen=True, array_like=True):
     """The kubelet's ref, the pod's uid and the container; or ``status``, the error response."""
 
     node: Ref[NodeRequest] | None = None
@@ -227,7 +229,7 @@ class Located(msgspec.Struct, frozen=True, array_like=True):
     status: dict[str, Any] | None = None
 
 
-class Locate(Ask[Located], wire_name="orchestrator.apiserver.door_messages.Locate"):
+class LocatePod(Ask[PodLocation], wire_name="orchestrator.apiserver.door_messages.Locate"):
     """Find the kubelet of a pod and check that the caller may access the pod's ``subresource``.
 
     ``options``: the other fields of the connection's object, such as ``PodExecOptions``, for admission.
@@ -272,7 +274,7 @@ class FoundServer(msgspec.Struct, frozen=True, array_like=True):
 
     host: str = ""
     port: int = 0
-    server: ServedBy | None = None
+    server: AggregatedServer | None = None
     status: dict[str, Any] | None = None
 
 
@@ -285,7 +287,15 @@ class FindServer(Ask[FoundServer], wire_name="orchestrator.apiserver.door_messag
 
 
 AccessRequest = Authenticate | Authorize | MakeLink | OpenSession
-HistoryRequest = ReadHistory | ReadTimeline | FindPast
-RoutingRequest = Locate | FindBackend | FindServer
-ServerRequest = ClientRequest | AccessRequest | HistoryRequest | RoutingRequest | Fetch | Define | Report
+HistoryRequest = ReadHistory | ReadTimeline | FindRevision
+RoutingRequest = LocatePod | FindBackend | FindServer
+ServerRequest = (
+    ClientRequest
+    | AccessRequest
+    | HistoryRequest
+    | RoutingRequest
+    | FetchServerInfo
+    | GetDefinitions
+    | ReportAuditStage
+)
 """The messages that clients and the HTTP server send to the API server's actor."""

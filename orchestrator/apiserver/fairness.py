@@ -21,7 +21,7 @@ MAX_WAITING_PER_USER = 2000
 """The most requests of one user that may wait in the queue."""
 
 
-class Slot(Protocol):
+class ConcurrencySlot(Protocol):
     """A concurrency slot, which a request holds while it runs."""
 
     def take_nowait(self) -> bool:
@@ -30,48 +30,48 @@ class Slot(Protocol):
     async def take(self) -> None:
         """Wait for a free slot. Raises TooManyRequests."""
 
-    def leave(self) -> None:
+    def release(self) -> None:
         """Release the slot. The second call does nothing."""
 
 
-class Seat:
+class UserSeat:
     """The concurrency slot of one request. Users without a limit (``user`` "") need none."""
 
-    __slots__ = ("_held", "_seats", "_user")
+    __slots__ = ("_is_taken", "_seats", "_user")
 
-    def __init__(self, seats: Seats, user: str) -> None:
+    def __init__(self, seats: ConcurrencyLimiter, user: str) -> None:
         self._seats = seats
         self._user = user
-        self._held = False
+        self._is_taken = False
 
     async def take(self) -> None:
         """Wait for a free slot. Raises TooManyRequests when too many requests of the user wait already."""
         if self._user:
-            await self._seats.sit(self._user)
-            self._held = True
+            await self._seats.acquire(self._user)
+            self._is_taken = True
 
     def take_nowait(self) -> bool:
         """Take a slot if one is free, and return whether it was taken."""
         if self._user:
-            self._held = self._seats.sit_nowait(self._user)
-            return self._held
+            self._is_taken = self._seats.acquire_nowait(self._user)
+            return self._is_taken
         return True
 
-    def leave(self) -> None:
+    def release(self) -> None:
         """Give the slot back. The second call does nothing."""
-        if self._held:
-            self._held = False
-            self._seats.rise(self._user)
+        if self._is_taken:
+            self._is_taken = False
+            self._seats.release(self._user)
 
 
-class Row:
+class FifoSemaphore:
     """A number of seats with a FIFO queue."""
 
-    __slots__ = ("_free", "_line")
+    __slots__ = ("_free", "_waiters")
 
     def __init__(self, seats: int) -> None:
         self._free = seats
-        self._line: deque[asyncio.Future[None]] = deque()
+        self._waiters: deque[asyncio.Future[None]] = deque()
 
     def take_nowait(self) -> bool:
         """Take a free seat. This never overtakes a waiting request, because none waits while a seat is free."""
@@ -83,81 +83,81 @@ class Row:
     async def take(self) -> None:
         if self.take_nowait():
             return
-        turn: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._line.append(turn)
+        waiter: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._waiters.append(waiter)
         try:
-            await turn
+            await waiter
         except asyncio.CancelledError:
-            if turn.done() and not turn.cancelled():
-                self.give()
+            if waiter.done() and not waiter.cancelled():
+                self.release()
             raise
 
-    def give(self) -> None:
+    def release(self) -> None:
         """Release a seat to the next waiting request that was not cancelled."""
-        while self._line:
-            turn = self._line.popleft()
-            if not turn.done():
-                turn.set_result(None)
+        while self._waiters:
+            waiter = self._waiters.popleft()
+            if not waiter.done():
+                waiter.set_result(None)
                 return
         self._free += 1
 
 
-class Seats:
+class ConcurrencyLimiter:
     """The seats of all users: a request needs one of its user's seats and one of the total."""
 
     def __init__(self) -> None:
-        self._all = Row(MAX_RUNNING)
-        self._users: dict[str, Row] = {}
+        self._total = FifoSemaphore(MAX_RUNNING)
+        self._users: dict[str, FifoSemaphore] = {}
         self._waiting: dict[str, int] = {}
 
-    def of(self, who: Identity, verb: Verb) -> Seat:
-        return Seat(self, "" if SUPERUSERS in who.groups or verb == Verb.WATCH else who.user)
+    def create_seat(self, identity: Identity, verb: Verb) -> UserSeat:
+        return UserSeat(self, "" if SUPERUSERS in identity.groups or verb == Verb.WATCH else identity.user)
 
-    async def sit(self, user: str) -> None:
+    async def acquire(self, user: str) -> None:
         waiting = self._waiting.get(user, 0)
         if waiting >= MAX_WAITING_PER_USER + MAX_RUNNING_PER_USER:
             raise errors.too_many_requests("too many requests, please try again later", 1)
         self._waiting[user] = waiting + 1
-        mine = self._row(user)
+        user_semaphore = self._get_user_semaphore(user)
         try:
-            await mine.take()
+            await user_semaphore.take()
             try:
-                await self._all.take()
+                await self._total.take()
             except BaseException:
-                mine.give()
+                user_semaphore.release()
                 raise
         except BaseException:
-            self._leave(user)
+            self._decrement_user_count(user)
             raise
 
-    def sit_nowait(self, user: str) -> bool:
-        """Like ``sit``, but returns False instead of waiting."""
-        mine = self._row(user)
-        if not mine.take_nowait():
+    def acquire_nowait(self, user: str) -> bool:
+        """Like ``acquire``, but returns False instead of waiting."""
+        user_semaphore = self._get_user_semaphore(user)
+        if not user_semaphore.take_nowait():
             return False
-        if not self._all.take_nowait():
-            mine.give()
+        if not self._total.take_nowait():
+            user_semaphore.release()
             if user not in self._waiting:
                 del self._users[user]
             return False
         self._waiting[user] = self._waiting.get(user, 0) + 1
         return True
 
-    def rise(self, user: str) -> None:
-        self._all.give()
-        self._users[user].give()
-        self._leave(user)
+    def release(self, user: str) -> None:
+        self._total.release()
+        self._users[user].release()
+        self._decrement_user_count(user)
 
-    def _row(self, user: str) -> Row:
-        mine = self._users.get(user)
-        if mine is None:
-            mine = self._users[user] = Row(MAX_RUNNING_PER_USER)
-        return mine
+    def _get_user_semaphore(self, user: str) -> FifoSemaphore:
+        semaphore = self._users.get(user)
+        if semaphore is None:
+            semaphore = self._users[user] = FifoSemaphore(MAX_RUNNING_PER_USER)
+        return semaphore
 
-    def _leave(self, user: str) -> None:
-        left = self._waiting[user] - 1
-        if left:
-            self._waiting[user] = left
+    def _decrement_user_count(self, user: str) -> None:
+        remaining = self._waiting[user] - 1
+        if remaining:
+            self._waiting[user] = remaining
         else:
             del self._waiting[user]
             self._users.pop(user, None)

@@ -9,7 +9,7 @@ from typing import Any
 
 
 class FlagError(ValueError):
-    """``flag`` has a value that cannot be used; the message says why."""
+    """The error for a flag whose value cannot be used; the message says why."""
 
     def __init__(self, flag: str, why: str) -> None:
         super().__init__(why)
@@ -18,7 +18,7 @@ class FlagError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Flag:
-    """``path``: a file name, relative to the configuration file."""
+    """The type of a flag's value. If ``path`` is true, the value is a file name, relative to the configuration file."""
 
     kind: type[Any]
     path: bool = False
@@ -54,10 +54,10 @@ FLAGS = {
 }
 
 
-def resolve(given: Mapping[str, Any], folder: Path) -> dict[str, Any]:
+def resolve_flags(flags: Mapping[str, Any], folder: Path) -> dict[str, Any]:
     """Check names and types, and make file names absolute. Raises FlagError."""
-    found = {}
-    for name, value in given.items():
+    resolved = {}
+    for name, value in flags.items():
         flag = FLAGS.get(name)
         if flag is None:
             raise FlagError(name, f"no such setting; there are {', '.join(sorted(FLAGS))}")
@@ -65,13 +65,13 @@ def resolve(given: Mapping[str, Any], folder: Path) -> dict[str, Any]:
             raise FlagError(name, f"expected {flag.kind.__name__}, found {value!r}")
         if flag.kind is int and value < 0:
             raise FlagError(name, f"expected no negative number, found {value}")
-        found[name] = str((folder / value).absolute()) if flag.path and value != "-" else value
-    return found
+        resolved[name] = str((folder / value).absolute()) if flag.path and value != "-" else value
+    return resolved
 
 
 def server_settings(flags: Mapping[str, Any]) -> dict[str, Any]:
     """The arguments of ``ServerConfig`` for resolved flags. Reads the files that they name. Raises FlagError."""
-    settings = {SIMPLE[name]: value for name, value in flags.items() if name in SIMPLE}
+    settings = {DIRECT_SETTINGS[name]: value for name, value in flags.items() if name in DIRECT_SETTINGS}
     for setting, read in READERS.items():
         value = read(flags)
         if value is not None:
@@ -79,7 +79,7 @@ def server_settings(flags: Mapping[str, Any]) -> dict[str, Any]:
     return settings
 
 
-def _audit(flags: Mapping[str, Any]) -> Any:
+def _read_audit_settings(flags: Mapping[str, Any]) -> Any:
     policy, path = flags.get("audit-policy-file"), flags.get("audit-log-path")
     webhook = flags.get("audit-webhook-config-file")
     if not policy and not path and not webhook:
@@ -88,17 +88,19 @@ def _audit(flags: Mapping[str, Any]) -> Any:
         other = "audit-log-path" if path else "audit-webhook-config-file"
         raise FlagError("audit-policy-file", f"expected a policy file, because {other} is set")
     if not path and not webhook:
-        why = "expected the path of the log, or audit-webhook-config-file, because audit-policy-file is set"
-        raise FlagError("audit-log-path", why)
+        reason = "expected the path of the log, or audit-webhook-config-file, because audit-policy-file is set"
+        raise FlagError("audit-log-path", reason)
     from orchestrator.apiserver.audit.policy import read_policy
     from orchestrator.apiserver.audit.settings import AuditSettings, LogSettings
 
-    more = {field: flags[flag] for flag, field in ROTATION.items() if flag in flags}
-    log = LogSettings(path, **more) if path else None
-    return AuditSettings(_read("audit-policy-file", read_policy, policy), log, _audit_webhook(flags, webhook))
+    rotation = {field: flags[flag] for flag, field in ROTATION.items() if flag in flags}
+    log = LogSettings(path, **rotation) if path else None
+    return AuditSettings(
+        _read_flag_file("audit-policy-file", read_policy, policy), log, _read_audit_webhook(flags, webhook)
+    )
 
 
-def _audit_webhook(flags: Mapping[str, Any], path: str | None) -> Any:
+def _read_audit_webhook(flags: Mapping[str, Any], path: str | None) -> Any:
     if not path:
         return None
     from orchestrator.apiserver.audit.settings import WebhookSettings
@@ -109,69 +111,69 @@ def _audit_webhook(flags: Mapping[str, Any], path: str | None) -> Any:
     if not 0 < size <= buffered:
         raise FlagError("audit-webhook-batch-max-size", f"expected 1 to audit-webhook-batch-buffer-size, found {size}")
     return WebhookSettings(
-        _read("audit-webhook-config-file", read_service, path),
+        _read_flag_file("audit-webhook-config-file", read_service, path),
         buffered,
         size,
-        _seconds(flags, "audit-webhook-batch-max-wait", 30.0),
-        _seconds(flags, "audit-webhook-initial-backoff", 10.0),
+        _read_duration_flag(flags, "audit-webhook-batch-max-wait", 30.0),
+        _read_duration_flag(flags, "audit-webhook-initial-backoff", 10.0),
     )
 
 
-def _authentication(flags: Mapping[str, Any]) -> Any:
+def _read_authentication_config(flags: Mapping[str, Any]) -> Any:
     path = flags.get("authentication-config")
     if not path:
         return None
-    from orchestrator.apiserver.authentication.configuration import load
+    from orchestrator.apiserver.authentication.configuration import load_authentication_config
 
-    found = _read("authentication-config", load, path)
-    if found.anonymous is not None and "anonymous-auth" in flags:
+    configuration = _read_flag_file("authentication-config", load_authentication_config, path)
+    if configuration.anonymous is not None and "anonymous-auth" in flags:
         raise FlagError("anonymous-auth", "it may not be set beside the field anonymous of authentication-config")
-    return found
+    return configuration
 
 
-def _token_webhook(flags: Mapping[str, Any]) -> Any:
+def _read_token_webhook(flags: Mapping[str, Any]) -> Any:
     path = flags.get("authentication-token-webhook-config-file")
     if not path:
         return None
     from orchestrator.apiserver.service import read_service
 
-    service = _read("authentication-token-webhook-config-file", read_service, path)
-    return service, _seconds(flags, "authentication-token-webhook-cache-ttl", 120.0)
+    service = _read_flag_file("authentication-token-webhook-config-file", read_service, path)
+    return service, _read_duration_flag(flags, "authentication-token-webhook-cache-ttl", 120.0)
 
 
-def _authorizers(flags: Mapping[str, Any]) -> Any:
+def _read_authorizers(flags: Mapping[str, Any]) -> Any:
     path, modes = flags.get("authorization-config"), flags.get("authorization-mode")
     webhook = flags.get("authorization-webhook-config-file", "")
     if path:
-        from orchestrator.apiserver.authorization.configuration import load
+        from orchestrator.apiserver.authorization.configuration import load_authorization_config
 
         if modes or webhook:
             raise FlagError("authorization-config", "it may not be set beside authorization-mode or its webhook")
-        return _read("authorization-config", load, path)
+        return _read_flag_file("authorization-config", load_authorization_config, path)
     if not modes and not webhook:
         return None
-    from orchestrator.apiserver.authorization.modes import chosen
+    from orchestrator.apiserver.authorization.modes import parse_authorization_modes
 
-    allowed = _seconds(flags, "authorization-webhook-cache-authorized-ttl", 300.0)
-    refused = _seconds(flags, "authorization-webhook-cache-unauthorized-ttl", 30.0)
+    authorized_ttl = _read_duration_flag(flags, "authorization-webhook-cache-authorized-ttl", 300.0)
+    unauthorized_ttl = _read_duration_flag(flags, "authorization-webhook-cache-unauthorized-ttl", 30.0)
     try:
-        return chosen(modes or "", webhook, allowed, refused)
+        return parse_authorization_modes(modes or "", webhook, authorized_ttl, unauthorized_ttl)
     except ValueError as error:
         raise FlagError("authorization-mode", str(error)) from error
 
 
-def _seconds(flags: Mapping[str, Any], flag: str, default: float) -> float:
+def _read_duration_flag(flags: Mapping[str, Any], flag: str, default: float) -> float:
     if flag not in flags:
         return default
-    from orchestrator.apimachinery.durations import go_duration
+    from orchestrator.apimachinery.durations import parse_go_duration
 
     try:
-        return go_duration(flags[flag])
+        return parse_go_duration(flags[flag])
     except ValueError as error:
         raise FlagError(flag, str(error)) from error
 
 
-def _admission(flags: Mapping[str, Any]) -> tuple[str, ...] | None:
+def _select_admission_plugins(flags: Mapping[str, Any]) -> tuple[str, ...] | None:
     """The admission plugins that ``disable-admission-plugins`` leaves enabled; None if it disables none."""
     from orchestrator.apiserver.config import ADMISSION_ORDER
 
@@ -182,16 +184,16 @@ def _admission(flags: Mapping[str, Any]) -> tuple[str, ...] | None:
     return tuple(name for name in ADMISSION_ORDER if name not in disabled) if disabled else None
 
 
-def _pod_security(flags: Mapping[str, Any]) -> Any:
+def _read_pod_security(flags: Mapping[str, Any]) -> Any:
     path = flags.get("admission-control-config-file")
     if not path:
         return None
     from orchestrator.apiserver.admission.configuration import load_pod_security
 
-    return _read("admission-control-config-file", load_pod_security, path)
+    return _read_flag_file("admission-control-config-file", load_pod_security, path)
 
 
-def _seats(flags: Mapping[str, Any]) -> int | None:
+def _count_seats(flags: Mapping[str, Any]) -> int | None:
     """The total number of flow control seats: the sum of the limits for read-only and for mutating requests."""
     if not flags.get("enable-priority-and-fairness", True):
         return 0
@@ -202,7 +204,7 @@ def _seats(flags: Mapping[str, Any]) -> int | None:
     return total
 
 
-def _read(flag: str, read: Callable[[Path], Any], path: str) -> Any:
+def _read_flag_file(flag: str, read: Callable[[Path], Any], path: str) -> Any:
     try:
         return read(Path(path))
     except ValueError as error:
@@ -215,7 +217,7 @@ ROTATION = {
     "audit-log-maxage": "max_days",
     "audit-log-compress": "compress",
 }
-SIMPLE = {
+DIRECT_SETTINGS = {
     "anonymous-auth": "anonymous",
     "authentication-config": "authentication_file",
     "authorization-config": "authorization_file",
@@ -223,12 +225,12 @@ SIMPLE = {
 }
 """Flags whose value becomes a ``ServerConfig`` setting unchanged."""
 READERS: dict[str, Callable[[Mapping[str, Any]], Any]] = {
-    "admission": _admission,
-    "audit": _audit,
-    "pod_security": _pod_security,
-    "authentication": _authentication,
-    "token_webhook": _token_webhook,
-    "authorizers": _authorizers,
-    "seats": _seats,
+    "admission": _select_admission_plugins,
+    "audit": _read_audit_settings,
+    "pod_security": _read_pod_security,
+    "authentication": _read_authentication_config,
+    "token_webhook": _read_token_webhook,
+    "authorizers": _read_authorizers,
+    "seats": _count_seats,
 }
 """Settings that are made from several flags or from a file; None: the default."""

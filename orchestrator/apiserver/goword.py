@@ -9,9 +9,9 @@ TYPE_META = (
     r'Kind string "json:\"kind,omitempty\"" }'
 )
 """The Go type into which kube-apiserver decodes every body first."""
-_WORDS = {list: "array", str: "string", bool: "bool", type(None): "null"}
+_TYPE_NAMES = {list: "array", str: "string", bool: "bool", type(None): "null"}
 
 
-def word_of(value: Any) -> str:
+def go_type_name(value: Any) -> str:
     """Go's name for the type of a JSON value that is not an object."""
-    return _WORDS.get(type(value), "number")
+    return _TYPE_NAMES.get(type(value), "number")

@@ -6,12 +6,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from orchestrator.api.custom.catalog import Catalog
-from orchestrator.api.custom.compiled import packed
+from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.api.custom.compiled import pack_definition
 from orchestrator.apiserver.keys import split_key
-from orchestrator.apiserver.mirror import Mirror
-from orchestrator.apiserver.rbac import RBAC_GROUP, Rbac
-from orchestrator.apiserver.special.allocator import Allocator
+from orchestrator.apiserver.mirror import ObjectMirror
+from orchestrator.apiserver.rbac import RBAC_GROUP, RbacAuthorizer
+from orchestrator.apiserver.special.allocator import ServiceAllocator
 
 RBAC_KINDS = {
     "roles": "Role",
@@ -21,16 +21,18 @@ RBAC_KINDS = {
 }
 
 
-def connect(mirror: Mirror, rbac: Rbac, allocator: Allocator, catalog: Catalog) -> None:
-    mirror.listen("", "services", allocator.listen)
-    mirror.listen("networking.k8s.io", "servicecidrs", allocator.follow_range)
-    mirror.keep_as("apiextensions.k8s.io", "customresourcedefinitions", packed)
-    mirror.listen("apiextensions.k8s.io", "customresourcedefinitions", _define(catalog))
+def connect_mirror_listeners(
+    mirror: ObjectMirror, rbac: RbacAuthorizer, allocator: ServiceAllocator, catalog: ResourceCatalog
+) -> None:
+    mirror.listen("", "services", allocator.on_service_changed)
+    mirror.listen("networking.k8s.io", "servicecidrs", allocator.on_service_cidr_changed)
+    mirror.set_transform("apiextensions.k8s.io", "customresourcedefinitions", pack_definition)
+    mirror.listen("apiextensions.k8s.io", "customresourcedefinitions", _make_catalog_listener(catalog))
     for plural in RBAC_KINDS:
-        mirror.listen(RBAC_GROUP, plural, _feed(rbac, RBAC_KINDS[plural]))
+        mirror.listen(RBAC_GROUP, plural, _make_rbac_listener(rbac, RBAC_KINDS[plural]))
 
 
-def _define(catalog: Catalog) -> Callable[[str, Any, Any], None]:
+def _make_catalog_listener(catalog: ResourceCatalog) -> Callable[[str, Any, Any], None]:
     def listener(key: str, before: Any, after: Any) -> None:
         if after is not None:
             catalog.put(after)
@@ -40,7 +42,7 @@ def _define(catalog: Catalog) -> Callable[[str, Any, Any], None]:
     return listener
 
 
-def _feed(rbac: Rbac, kind: str) -> Callable[[str, Any, Any], None]:
+def _make_rbac_listener(rbac: RbacAuthorizer, kind: str) -> Callable[[str, Any, Any], None]:
     def listener(key: str, before: Any, after: Any) -> None:
         if after is not None:
             rbac.put(kind, after)

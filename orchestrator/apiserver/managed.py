@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery import apply as server_side
 from orchestrator.apimachinery.apply import RESET_MAIN, RESET_STATUS
 from orchestrator.apimachinery.encoded import Object
@@ -16,9 +16,9 @@ RESET_SIGNING_REQUEST: FieldSet = {**RESET_MAIN, **RESET_STATUS}
 """No write changes the spec of a CertificateSigningRequest, so it has no manager."""
 
 
-def own_by_update(kinds: Catalog, call: Call, live: Object | None, new: Object) -> None:
+def track_update_ownership(kinds: ResourceCatalog, call: Call, live: Object | None, new: Object) -> None:
     """Make the caller's field manager the owner of the fields that it changed. Sets ``new``'s managed fields."""
-    entries = server_side.update_managed(
+    entries = server_side.update_managed_fields(
         live,
         new,
         type_of(kinds, call.resource),
@@ -26,7 +26,7 @@ def own_by_update(kinds: Catalog, call: Call, live: Object | None, new: Object) 
         version=call.resource.api_version,
         now=call.now,
         subresource=call.subresource,
-        reset=_reset(call),
+        reset=_get_reset_fields(call),
     )
     if call.subresource == "scale":
         for entry in entries:  # Upstream records no time in managed fields for writes through a Scale.
@@ -38,7 +38,7 @@ def own_by_update(kinds: Catalog, call: Call, live: Object | None, new: Object) 
         new["metadata"].pop("managedFields", None)
 
 
-def apply_owned(kinds: Catalog, call: Call, live: Object | None, applied: Object) -> Object:
+def server_side_apply(kinds: ResourceCatalog, call: Call, live: Object | None, applied: Object) -> Object:
     """Server-side apply: ``live`` with the manager's configuration, its managed fields set."""
     resource = call.resource
     return server_side.apply(
@@ -50,11 +50,11 @@ def apply_owned(kinds: Catalog, call: Call, live: Object | None, applied: Object
         version=resource.api_version,
         now=call.now,
         subresource=call.subresource,
-        reset=_reset(call),
+        reset=_get_reset_fields(call),
     )
 
 
-def _reset(call: Call) -> FieldSet:
+def _get_reset_fields(call: Call) -> FieldSet:
     """The fields that this write cannot own: the status, or for a write to the status everything else."""
     if call.subresource in ("status", "approval"):
         return RESET_POD_STATUS if call.resource.plural == "pods" and not call.resource.group else RESET_STATUS

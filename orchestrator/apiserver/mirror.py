@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 
-from orchestrator.apimachinery.encoded import Object, join
+from orchestrator.apimachinery.encoded import Object, decode_parts
 from orchestrator.apiserver.keys import resource_prefix
 from orchestrator.store.protocol import Event, Parts
 
@@ -41,7 +41,7 @@ Listener = Callable[[str, Object | None, Object | None], None]
 """Called after a change with the key, the old object and the new object."""
 
 
-class Mirror:
+class ObjectMirror:
     """Objects by key. ``generation`` increases with every change, so that derived data can detect it."""
 
     def __init__(self) -> None:
@@ -52,7 +52,7 @@ class Mirror:
         self._complete: set[str] = set()
         self._deleted: dict[str, int] = {}
         self._listeners: dict[str, list[Listener]] = {prefix: [] for prefix in self._kinds}
-        self._forms: dict[str, Callable[[Object], Object]] = {}
+        self._transforms: dict[str, Callable[[Object], Object]] = {}
 
     @property
     def prefixes(self) -> Sequence[str]:
@@ -61,19 +61,19 @@ class Mirror:
     def listen(self, group: str, plural: str, listener: Listener) -> None:
         self._listeners[resource_prefix(group, plural)].append(listener)
 
-    def keep_as(self, group: str, plural: str, form: Callable[[Object], Object]) -> None:
-        """Store ``form(object)`` in place of each object, and pass that result to the listeners."""
-        self._forms[resource_prefix(group, plural)] = form
+    def set_transform(self, group: str, plural: str, transform: Callable[[Object], Object]) -> None:
+        """Store ``transform(object)`` in place of each object, and pass that result to the listeners."""
+        self._transforms[resource_prefix(group, plural)] = transform
 
     def get(self, key: str) -> Object | None:
         kind = self._kinds.get(prefix_of(key))
-        known = kind.get(key) if kind is not None else None
-        return known[1] if known else None
+        entry = kind.get(key) if kind is not None else None
+        return entry[1] if entry else None
 
-    def mirrors(self, group: str, plural: str) -> bool:
+    def is_mirrored(self, group: str, plural: str) -> bool:
         return resource_prefix(group, plural) in self._kinds
 
-    def add(self, group: str, plural: str) -> None:
+    def add_resource(self, group: str, plural: str) -> None:
         """Mirror another resource: the parameters of admission policies may be of any kind."""
         prefix = resource_prefix(group, plural)
         self._kinds.setdefault(prefix, {})
@@ -86,32 +86,32 @@ class Mirror:
     def items(self, group: str, plural: str, namespace: str = "") -> Iterator[Object]:
         """The objects of a resource in one namespace or in all, in the order in which they were added."""
         prefix = resource_prefix(group, plural)
-        below = f"{prefix}{namespace}/" if namespace else prefix
-        return (obj for key, (_, obj) in self._kinds[prefix].items() if key.startswith(below))
+        key_prefix = f"{prefix}{namespace}/" if namespace else prefix
+        return (obj for key, (_, obj) in self._kinds[prefix].items() if key.startswith(key_prefix))
 
     def put(self, key: str, parts: Parts, revision: int) -> None:
         """Store an object's state at ``revision``; ignored if a newer state is known."""
         kind = self._kinds.get(prefix_of(key))
-        if kind is None or self._stands(kind, key) >= revision:
+        if kind is None or self._get_known_revision(kind, key) >= revision:
             return
         metadata, status, rest = parts
         before = kind.get(key)
-        obj = join(metadata, status, rest, revision)
-        if self._forms and (form := self._forms.get(prefix_of(key))) is not None:
-            obj = form(obj)
+        obj = decode_parts(metadata, status, rest, revision)
+        if self._transforms and (transform := self._transforms.get(prefix_of(key))) is not None:
+            obj = transform(obj)
         kind[key] = (revision, obj)
         self._deleted.pop(key, None)
-        self._tell(key, before[1] if before else None, obj)
+        self._notify_listeners(key, before[1] if before else None, obj)
 
     def drop(self, key: str, revision: int) -> None:
         """Remove an object that was deleted at ``revision``; ignored if a newer state is known."""
         kind = self._kinds.get(prefix_of(key))
-        if kind is None or self._stands(kind, key) >= revision:
+        if kind is None or self._get_known_revision(kind, key) >= revision:
             return
         before = kind.pop(key, None)
         self._deleted[key] = revision
         if before:
-            self._tell(key, before[1], None)
+            self._notify_listeners(key, before[1], None)
 
     def apply(self, revision: int, events: Sequence[Event]) -> None:
         """Apply the events of a watch frame. Afterwards the objects of that watch are current up to ``revision``."""
@@ -125,17 +125,17 @@ class Mirror:
             if event.deleted:
                 self._deleted.pop(event.value.key, None)
 
-    def keep_only(self, prefix: str, keys: set[str], revision: int) -> None:
+    def drop_unlisted(self, prefix: str, keys: set[str], revision: int) -> None:
         """After a new list at ``revision``: remove the objects that it lacks, whose deletion the watch missed."""
         self._complete.add(prefix)
         for key in [key for key, (seen, _) in self._kinds[prefix].items() if key not in keys and seen <= revision]:
             self.drop(key, revision)
 
-    def _stands(self, kind: dict[str, tuple[int, Object]], key: str) -> int:
-        known = kind.get(key)
-        return known[0] if known else self._deleted.get(key, 0)
+    def _get_known_revision(self, kind: dict[str, tuple[int, Object]], key: str) -> int:
+        entry = kind.get(key)
+        return entry[0] if entry else self._deleted.get(key, 0)
 
-    def _tell(self, key: str, before: Object | None, after: Object | None) -> None:
+    def _notify_listeners(self, key: str, before: Object | None, after: Object | None) -> None:
         self.generation += 1
         for listener in self._listeners[prefix_of(key)]:
             listener(key, before, after)

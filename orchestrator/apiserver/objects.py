@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.api.check import check
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.check import check_and_prune
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import CustomResource
-from orchestrator.api.rules import Rules, rules
+from orchestrator.api.rules import Rules, find_rules
 from orchestrator.api.schema import Resource, Type
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
@@ -25,31 +25,31 @@ IGNORE = "Ignore"
 
 
 def rules_of(resource: Resource) -> Rules:
-    return resource.rules if isinstance(resource, CustomResource) else rules(resource.group, resource.kind)
+    return resource.rules if isinstance(resource, CustomResource) else find_rules(resource.group, resource.kind)
 
 
-def type_of(kinds: Catalog, resource: Resource) -> Type:
+def type_of(kinds: ResourceCatalog, resource: Resource) -> Type:
     if isinstance(resource, CustomResource):
         return resource.type
     return kinds.type(resource.group, resource.version, resource.kind)
 
 
-def decode_object(kinds: Catalog, call: Call, body: Any) -> Object:
+def decode_object(kinds: ResourceCatalog, call: Call, body: Any) -> Object:
     """The body as an object of the resource's kind: right types, unknown fields dropped, defaults set."""
     if not isinstance(body, dict):
         raise errors.bad_request("the body of the request is not an object")
     resource = call.resource
     check_kind(kinds, resource.api_version, resource.kind, body)
-    obj = checked(kinds, call, body, resource)
+    obj = validate_body_types(kinds, call, body, resource)
     obj["apiVersion"], obj["kind"] = resource.api_version, resource.kind
     obj.setdefault("metadata", {})
     rules_of(resource).default(obj)
     return obj
 
 
-def typed_body(kinds: Catalog, call: Call, kind: tuple[str, str, str]) -> Object:
+def decode_typed_body(kinds: ResourceCatalog, call: Call, kind: tuple[str, str, str]) -> Object:
     """The body of a subresource or review: an object of ``kind`` (group, version, kind). Raises BadRequest."""
-    body = call.body()
+    body = call.decode_body()
     group, version, name = kind
     if body is None:
         body = {}
@@ -57,17 +57,17 @@ def typed_body(kinds: Catalog, call: Call, kind: tuple[str, str, str]) -> Object
         raise errors.bad_request(f"expected an object of kind {name}, found none")
     api_version = f"{group}/{version}" if group else version
     check_kind(kinds, api_version, name, body)
-    result = check(body, kinds.type(*kind))
+    result = check_and_prune(body, kinds.type(*kind))
     title = f"{name} in version {quote(version)} cannot be handled as a {name}"
     if result.errors:
         raise errors.bad_request(f"{title}: {result.errors[0]}")
-    report_unknown(call, strict_errors(call, result.unknown), title)
+    report_unknown_fields(call, strict_errors(call, result.unknown), title)
     obj: Object = result.obj
     return obj | {"apiVersion": api_version, "kind": name}  # A client may leave them out, but webhooks need them.
 
 
-def check_kind(kinds: Catalog, api_version: str, kind: str, body: Object) -> None:
-    """Raises BadRequest if the body names another apiVersion or kind. It may name none."""
+def check_kind(kinds: ResourceCatalog, api_version: str, kind: str, body: Object) -> None:
+    """Checks that the body names the expected apiVersion and kind, or none. Raises BadRequest otherwise."""
     found_version, found_kind = body.get("apiVersion") or api_version, body.get("kind") or kind
     if (found_version, found_kind) == (api_version, kind):
         return
@@ -76,8 +76,8 @@ def check_kind(kinds: Catalog, api_version: str, kind: str, body: Object) -> Non
     group, _, version = found_version.rpartition("/")
     title = f"{found_kind} in version {quote(version)} cannot be handled as a {kind}"
     if not kinds.has_type(group, version, found_kind):
-        where = f'for version {quote(found_version)} in scheme "pkg/runtime/scheme.go:111"'
-        raise errors.bad_request(f"{title}: no kind {quote(found_kind)} is registered {where}")
+        scheme_text = f'for version {quote(found_version)} in scheme "pkg/runtime/scheme.go:111"'
+        raise errors.bad_request(f"{title}: no kind {quote(found_kind)} is registered {scheme_text}")
     if found_kind == kind:
         raise errors.bad_request(
             f"the API version in the data ({found_version}) does not match the expected API version ({api_version})"
@@ -86,18 +86,18 @@ def check_kind(kinds: Catalog, api_version: str, kind: str, body: Object) -> Non
     raise errors.bad_request(f"{title}: converting ({version}.{found_kind}) to ({package}.{kind}): unknown conversion")
 
 
-def checked(kinds: Catalog, call: Call, body: Object, resource: Resource) -> Object:
+def validate_body_types(kinds: ResourceCatalog, call: Call, body: Object, resource: Resource) -> Object:
     """Check the types of the body and treat unknown fields as ``fieldValidation`` says. Raises BadRequest."""
-    result = check(body, type_of(kinds, resource))
+    result = check_and_prune(body, type_of(kinds, resource))
     title = f'{resource.kind} in version "{resource.version}" cannot be handled as a {resource.kind}'
     if result.errors:
         raise errors.bad_request(f"{title}: {result.errors[0]}")
-    report_unknown(call, strict_errors(call, result.unknown), title)
+    report_unknown_fields(call, strict_errors(call, result.unknown), title)
     obj: Object = result.obj
     return obj
 
 
-def unknown_fields(resource: Resource, unknown: list[str]) -> list[str]:
+def sort_unknown_field_errors(resource: Resource, unknown: list[str]) -> list[str]:
     """The unknown-field errors in upstream's order. For custom resources, errors in the metadata come first, and the
     others are sorted."""
     if not isinstance(resource, CustomResource):
@@ -109,15 +109,18 @@ def strict_errors(call: Call, unknown: list[str]) -> list[str]:
     """The duplicate and unknown fields of a body, in the order in which upstream's decoder lists them."""
     duplicates = call.request.problems
     if not duplicates or not unknown or isinstance(call.resource, CustomResource):
-        return [*duplicates, *unknown_fields(call.resource, unknown)]
+        return [*duplicates, *sort_unknown_field_errors(call.resource, unknown)]
     # The decoder skips the values of unknown fields, with their duplicates.
     skipped = tuple(error.removeprefix("unknown")[:-1] + end for error in unknown for end in '".[')
-    found = [*(error for error in duplicates if not error.removeprefix("duplicate").startswith(skipped)), *unknown]
+    field_errors = [
+        *(error for error in duplicates if not error.removeprefix("duplicate").startswith(skipped)),
+        *unknown,
+    ]
     places = {error: place for place, error in enumerate(call.request.order)}
-    return sorted(found, key=lambda error: places.get(error, -1 if error.startswith("yaml") else len(places)))
+    return sorted(field_errors, key=lambda error: places.get(error, -1 if error.startswith("yaml") else len(places)))
 
 
-def report_unknown(call: Call, unknown: list[str], title: str) -> None:
+def report_unknown_fields(call: Call, unknown: list[str], title: str) -> None:
     if not unknown or call.options.field_validation == IGNORE:
         return
     if call.options.field_validation == STRICT:
@@ -125,31 +128,31 @@ def report_unknown(call: Call, unknown: list[str], title: str) -> None:
     call.warnings.extend(unknown)
 
 
-def settle_name(call: Call, metadata: Object) -> None:
+def set_name_from_path(call: Call, metadata: Object) -> None:
     """Set namespace and name from the path. Raises BadRequest if the body names others; a namespace that the kind does
     not have is dropped."""
     if call.resource.namespaced:
-        found = metadata.get("namespace") or call.namespace
-        if found != call.namespace:
+        resolved = metadata.get("namespace") or call.namespace
+        if resolved != call.namespace:
             raise errors.bad_request(
                 "the namespace of the provided object does not match the namespace sent on the request"
             )
-        metadata["namespace"] = found
+        metadata["namespace"] = resolved
     else:
         metadata.pop("namespace", None)
     if call.name:
-        repeated = call.verb is Verb.UPDATE or call.request.patch_type not in (None, PatchType.APPLY)
-        found = metadata.get("name") or ("" if repeated else call.name)
-        if not found:
-            raise unnamed(call)
-        if found != call.name:
+        name_required = call.verb is Verb.UPDATE or call.request.patch_type not in (None, PatchType.APPLY)
+        resolved = metadata.get("name") or ("" if name_required else call.name)
+        if not resolved:
+            raise missing_name_error(call)
+        if resolved != call.name:
             raise errors.bad_request(
-                f"the name of the object ({found}) does not match the name on the URL ({call.name})"
+                f"the name of the object ({resolved}) does not match the name on the URL ({call.name})"
             )
-        metadata["name"] = found
+        metadata["name"] = resolved
 
 
-def unnamed(call: Call) -> errors.StatusError:
+def missing_name_error(call: Call) -> errors.StatusError:
     """The error for a body that has to repeat the name of the path."""
     return errors.bad_request(
         f"the name of the object ({call.name} based on URL) was undeterminable: name must be provided"
@@ -158,14 +161,14 @@ def unnamed(call: Call) -> errors.StatusError:
 
 def index_fields(resource: Resource, obj: Object) -> dict[str, str]:
     """The fields that the store indexes for this kind."""
-    its = rules_of(resource)
-    if not its.index:
+    kind_rules = rules_of(resource)
+    if not kind_rules.index:
         return {}
-    fields = its.fields(obj)
-    return {name: fields[name] for name in its.index if fields.get(name)}
+    fields = kind_rules.fields(obj)
+    return {name: fields[name] for name in kind_rules.index if fields.get(name)}
 
 
-def revision_in(metadata: Object, call: Call) -> int:
+def parse_resource_version(metadata: Object, call: Call) -> int:
     """The resourceVersion of a body, 0 for none. Raises BadRequest if it is not a number."""
     text = metadata.get("resourceVersion") or ""
     if not text or text == "0":

@@ -21,7 +21,7 @@ SUPERUSERS = "system:masters"
 RBAC_GROUP = "rbac.authorization.k8s.io"
 
 
-class Attributes(msgspec.Struct, frozen=True, gc=False):
+class RequestAttributes(msgspec.Struct, frozen=True, gc=False):
     """The attributes of a request to authorize, for a resource (``path`` is "") or a non-resource path."""
 
     verb: str
@@ -39,14 +39,14 @@ class Attributes(msgspec.Struct, frozen=True, gc=False):
     def full_resource(self) -> str:
         return f"{self.resource}/{self.subresource}" if self.subresource else self.resource
 
-    def selected(self, field: str) -> str:
+    def selected_value(self, field: str) -> str:
         """The value that the field selector demands of ``field``; "" if there is none."""
         return next((value for name, value in self.fields if name == field), "")
 
 
 @dataclass(frozen=True, slots=True)
-class Rule:
-    """A ``PolicyRule``."""
+class PolicyRule:
+    """One rule of a Role or ClusterRole."""
 
     verbs: frozenset[str]
     groups: frozenset[str]
@@ -55,7 +55,7 @@ class Rule:
     paths: tuple[str, ...]
 
     @classmethod
-    def of(cls, rule: Object) -> Rule:
+    def from_object(cls, rule: Object) -> PolicyRule:
         return cls(
             frozenset(rule.get("verbs") or ()),
             frozenset(rule.get("apiGroups") or ()),
@@ -64,19 +64,19 @@ class Rule:
             tuple(rule.get("nonResourceURLs") or ()),
         )
 
-    def allows(self, asked: Attributes) -> bool:
-        if asked.verb not in self.verbs and "*" not in self.verbs:
+    def allows(self, attributes: RequestAttributes) -> bool:
+        if attributes.verb not in self.verbs and "*" not in self.verbs:
             return False
-        if asked.path:
-            return any(path_matches(pattern, asked.path) for pattern in self.paths)
-        if asked.group not in self.groups and "*" not in self.groups:
+        if attributes.path:
+            return any(path_matches(pattern, attributes.path) for pattern in self.paths)
+        if attributes.group not in self.groups and "*" not in self.groups:
             return False
-        return self.covers_resource(asked) and (not self.names or asked.name in self.names)
+        return self.covers_resource(attributes) and (not self.names or attributes.name in self.names)
 
-    def covers_resource(self, asked: Attributes) -> bool:
-        if asked.full_resource in self.resources or "*" in self.resources:
+    def covers_resource(self, attributes: RequestAttributes) -> bool:
+        if attributes.full_resource in self.resources or "*" in self.resources:
             return True
-        return bool(asked.subresource) and f"*/{asked.subresource}" in self.resources
+        return bool(attributes.subresource) and f"*/{attributes.subresource}" in self.resources
 
 
 def path_matches(pattern: str, path: str) -> bool:
@@ -95,11 +95,11 @@ class Binding:
     role: str
     subjects: tuple[str, ...]
 
-    def reason(self, subject: str) -> str:
+    def format_allow_reason(self, subject: str) -> str:
         title = f"{self.namespace}/{self.name}" if self.namespace else self.name
-        kind, _, who = subject.partition(":")
-        shown = f'{kind} "{who}"'
-        return f'RBAC: allowed by {self.kind} "{title}" of {self.role_kind} "{self.role}" to {shown}'
+        kind, _, subject_name = subject.partition(":")
+        subject_text = f'{kind} "{subject_name}"'
+        return f'RBAC: allowed by {self.kind} "{title}" of {self.role_kind} "{self.role}" to {subject_text}'
 
 
 def subject_key(subject: Object, namespace: str) -> str:
@@ -110,11 +110,11 @@ def subject_key(subject: Object, namespace: str) -> str:
     return f"{subject.get('kind', '')}:{subject.get('name', '')}"
 
 
-class Rbac:
+class RbacAuthorizer:
     """The index of roles and bindings, and the authorizer on top of it."""
 
     def __init__(self) -> None:
-        self._roles: dict[tuple[str, str], tuple[Rule, ...]] = {}
+        self._roles: dict[tuple[str, str], tuple[PolicyRule, ...]] = {}
         self._bindings: dict[tuple[str, str], Binding] = {}
         self._by_subject: dict[str, dict[tuple[str, str], Binding]] = {}
         self._decisions: dict[tuple[str, tuple[str, ...], str, str, str, str], str | None] = {}
@@ -124,65 +124,72 @@ class Rbac:
     def put(self, kind: str, obj: Object) -> None:
         """Add or replace a Role, ClusterRole, RoleBinding or ClusterRoleBinding."""
         metadata = obj["metadata"]
-        at = (metadata.get("namespace") or "", metadata["name"])
+        key = (metadata.get("namespace") or "", metadata["name"])
         if kind in ("Role", "ClusterRole"):
-            self._roles[at] = tuple(Rule.of(rule) for rule in obj.get("rules") or ())
+            self._roles[key] = tuple(PolicyRule.from_object(rule) for rule in obj.get("rules") or ())
         else:
-            self._unbind(at)
-            self._bind(at, binding_of(kind, at, obj))
+            self._unindex_binding(key)
+            self._index_binding(key, build_binding(kind, key, obj))
         self._decisions.clear()
 
     def drop(self, kind: str, namespace: str, name: str) -> None:
         if kind in ("Role", "ClusterRole"):
             self._roles.pop((namespace, name), None)
         else:
-            self._unbind((namespace, name))
+            self._unindex_binding((namespace, name))
         self._decisions.clear()
 
-    def _bind(self, at: tuple[str, str], binding: Binding) -> None:
-        self._bindings[at] = binding
+    def _index_binding(self, key: tuple[str, str], binding: Binding) -> None:
+        self._bindings[key] = binding
         for subject in binding.subjects:
-            self._by_subject.setdefault(subject, {})[at] = binding
+            self._by_subject.setdefault(subject, {})[key] = binding
 
-    def _unbind(self, at: tuple[str, str]) -> None:
-        binding = self._bindings.pop(at, None)
+    def _unindex_binding(self, key: tuple[str, str]) -> None:
+        binding = self._bindings.pop(key, None)
         for subject in binding.subjects if binding else ():
-            self._by_subject[subject].pop(at, None)
+            self._by_subject[subject].pop(key, None)
 
     # Authorization
 
-    def allows(self, who: Identity, asked: Attributes) -> str | None:
+    def allows(self, identity: Identity, attributes: RequestAttributes) -> str | None:
         """The reason why the request is allowed, or None if it is not."""
-        if SUPERUSERS in who.groups:
+        if SUPERUSERS in identity.groups:
             return ""
-        key = (who.user, who.groups, asked.verb, f"{asked.group}/{asked.full_resource}", asked.namespace, asked.path)
+        key = (
+            identity.user,
+            identity.groups,
+            attributes.verb,
+            f"{attributes.group}/{attributes.full_resource}",
+            attributes.namespace,
+            attributes.path,
+        )
         if key in self._decisions:
             reason = self._decisions[key]
-            if reason is not None or not asked.name:
+            if reason is not None or not attributes.name:
                 return reason
-            return self._search(who, asked)
-        reason = self._search(who, nameless(asked))
+            return self._find_allow_reason(identity, attributes)
+        reason = self._find_allow_reason(identity, strip_object_name(attributes))
         if len(self._decisions) >= MAX_DECISIONS:
             self._decisions.clear()
         self._decisions[key] = reason
-        return self._search(who, asked) if reason is None and asked.name else reason
+        return self._find_allow_reason(identity, attributes) if reason is None and attributes.name else reason
 
-    def _search(self, who: Identity, asked: Attributes) -> str | None:
-        for binding, subject, rule in self._grants(who, asked.namespace):
-            if rule.allows(asked):
-                return binding.reason(subject)
+    def _find_allow_reason(self, identity: Identity, attributes: RequestAttributes) -> str | None:
+        for binding, subject, rule in self._iter_grants(identity, attributes.namespace):
+            if rule.allows(attributes):
+                return binding.format_allow_reason(subject)
         return None
 
-    def rules_of(self, who: Identity, namespace: str) -> list[Rule]:
-        """All rules that apply to ``who`` in ``namespace`` ("": cluster-wide)."""
-        return [rule for _, _, rule in self._grants(who, namespace)]
+    def rules_of(self, identity: Identity, namespace: str) -> list[PolicyRule]:
+        """All rules that apply to ``identity`` in ``namespace`` ("": cluster-wide)."""
+        return [rule for _, _, rule in self._iter_grants(identity, namespace)]
 
-    def role(self, namespace: str, name: str) -> tuple[Rule, ...] | None:
+    def get_role_rules(self, namespace: str, name: str) -> tuple[PolicyRule, ...] | None:
         """The rules of a Role or, with ``namespace`` "", a ClusterRole; None if it does not exist."""
         return self._roles.get((namespace, name))
 
-    def _grants(self, who: Identity, namespace: str) -> Iterator[tuple[Binding, str, Rule]]:
-        for subject in subjects_of(who):
+    def _iter_grants(self, identity: Identity, namespace: str) -> Iterator[tuple[Binding, str, PolicyRule]]:
+        for subject in subjects_of(identity):
             for binding in self._by_subject.get(subject, {}).values():
                 if binding.namespace and binding.namespace != namespace:
                     continue
@@ -191,55 +198,67 @@ class Rbac:
                     yield binding, subject, rule
 
 
-def subjects_of(who: Identity) -> Iterable[str]:
-    yield f"User:{who.user}"
-    for group in who.groups:
+def subjects_of(identity: Identity) -> Iterable[str]:
+    yield f"User:{identity.user}"
+    for group in identity.groups:
         yield f"Group:{group}"
 
 
-def nameless(asked: Attributes) -> Attributes:
-    return Attributes(
-        asked.verb, asked.group, asked.version, asked.resource, asked.subresource, asked.namespace, "", asked.path
+def strip_object_name(attributes: RequestAttributes) -> RequestAttributes:
+    return RequestAttributes(
+        attributes.verb,
+        attributes.group,
+        attributes.version,
+        attributes.resource,
+        attributes.subresource,
+        attributes.namespace,
+        "",
+        attributes.path,
     )
 
 
-def binding_of(kind: str, at: tuple[str, str], obj: Object) -> Binding:
+def build_binding(kind: str, key: tuple[str, str], obj: Object) -> Binding:
     role = obj.get("roleRef") or {}
-    subjects = tuple(subject_key(subject, at[0]) for subject in obj.get("subjects") or ())
-    return Binding(kind, at[0], at[1], role.get("kind", ""), role.get("name", ""), subjects)
+    subjects = tuple(subject_key(subject, key[0]) for subject in obj.get("subjects") or ())
+    return Binding(kind, key[0], key[1], role.get("kind", ""), role.get("name", ""), subjects)
 
 
 # Privilege escalation check
 
 
-def covers(owned: Iterable[Rule], wanted: Iterable[Rule]) -> list[Rule]:
+def find_uncovered_permissions(owned: Iterable[PolicyRule], wanted: Iterable[PolicyRule]) -> list[PolicyRule]:
     """The permissions in ``wanted`` that no rule of ``owned`` includes, as rules for a single verb and resource."""
     owners = list(owned)
-    return [small for rule in wanted for small in atoms(rule) if not any(contains(o, small) for o in owners)]
+    return [
+        permission
+        for rule in wanted
+        for permission in split_into_permissions(rule)
+        if not any(rule_includes(owner, permission) for owner in owners)
+    ]
 
 
-def atoms(rule: Rule) -> Iterator[Rule]:
+def split_into_permissions(rule: PolicyRule) -> Iterator[PolicyRule]:
     none: frozenset[str] = frozenset()
     for verb in sorted(rule.verbs):
         for path in rule.paths:
-            yield Rule(frozenset((verb,)), none, none, none, (path,))
+            yield PolicyRule(frozenset((verb,)), none, none, none, (path,))
         for group in sorted(rule.groups):
             for resource in sorted(rule.resources):
                 for name in sorted(rule.names) or [""]:
                     names = frozenset((name,)) if name else none
-                    yield Rule(frozenset((verb,)), frozenset((group,)), frozenset((resource,)), names, ())
+                    yield PolicyRule(frozenset((verb,)), frozenset((group,)), frozenset((resource,)), names, ())
 
 
-def contains(owner: Rule, small: Rule) -> bool:
-    """Whether ``owner`` includes the permission ``small``, a rule from ``atoms``."""
-    if "*" not in owner.verbs and not small.verbs <= owner.verbs:
+def rule_includes(owner: PolicyRule, permission: PolicyRule) -> bool:
+    """Whether ``owner`` includes the permission ``permission``, a rule from ``split_into_permissions``."""
+    if "*" not in owner.verbs and not permission.verbs <= owner.verbs:
         return False
-    if small.paths:
-        return any(path_matches(pattern, small.paths[0]) for pattern in owner.paths)
-    if "*" not in owner.groups and not small.groups <= owner.groups:
+    if permission.paths:
+        return any(path_matches(pattern, permission.paths[0]) for pattern in owner.paths)
+    if "*" not in owner.groups and not permission.groups <= owner.groups:
         return False
-    resource = next(iter(small.resources))
+    resource = next(iter(permission.resources))
     _, slash, subresource = resource.partition("/")
     if not ({"*", resource} & owner.resources or (slash and f"*/{subresource}" in owner.resources)):
         return False
-    return not owner.names or (bool(small.names) and small.names <= owner.names)
+    return not owner.names or (bool(permission.names) and permission.names <= owner.names)

@@ -23,18 +23,18 @@ T = TypeVar("T")
 log = Log(name="orchestrator.apiserver")
 
 
-async def follow(path: Path, load: Callable[[Path], T], use: Callable[[T], None], clock: Clock) -> None:
+async def watch_config_file(path: Path, load: Callable[[Path], T], use: Callable[[T], None], clock: Clock) -> None:
     """Call ``use`` with what the file says now, and again after each change. ``load`` raises ValueError."""
-    seen = b""
+    last_content = b""
     while True:
-        content = _content(path)
-        if content and content != seen:
-            _load(path, load, use, again=bool(seen))
-            seen = content
+        content = _read_file_content(path)
+        if content and content != last_content:
+            _apply_config_file(path, load, use, is_reload=bool(last_content))
+            last_content = content
         await clock.sleep(CHECK_SECONDS)
 
 
-def _content(path: Path) -> bytes:
+def _read_file_content(path: Path) -> bytes:
     """The content of the file; b"" if it cannot be read, for example while an editor replaces it."""
     try:
         return path.read_bytes()
@@ -43,33 +43,33 @@ def _content(path: Path) -> bytes:
         return b""
 
 
-def _load(path: Path, load: Callable[[Path], T], use: Callable[[T], None], *, again: bool) -> None:
+def _apply_config_file(path: Path, load: Callable[[Path], T], use: Callable[[T], None], *, is_reload: bool) -> None:
     try:
         use(load(path))
     except ValueError as error:
         log.error("a changed configuration is wrong; the last one stays in force", reason=str(error))
         return
-    if again:
+    if is_reload:
         log.info("a changed configuration is in force", path=str(path))
 
 
 def load_authentication(path: Path, first: AuthenticationConfiguration) -> AuthenticationConfiguration:
     """Load a changed authentication file. The settings for anonymous access must stay as in ``first``, the
     configuration at startup. Raises ValueError."""
-    from orchestrator.apiserver.authentication.configuration import load
+    from orchestrator.apiserver.authentication.configuration import load_authentication_config
 
-    found = load(path)
-    if found.anonymous != first.anonymous:
+    configuration = load_authentication_config(path)
+    if configuration.anonymous != first.anonymous:
         raise ValueError(f"{path}: anonymous: it changes only with a restart")
-    return found
+    return configuration
 
 
 def load_authorizers(path: Path, first: Authorizers) -> Authorizers:
-    """A changed file must keep the modes of ``first``, except webhooks. Raises ValueError."""
-    from orchestrator.apiserver.authorization.configuration import load
+    """Load a changed authorization file. It must keep the modes of ``first``, except webhooks. Raises ValueError."""
+    from orchestrator.apiserver.authorization.configuration import load_authorization_config
 
-    found = load(path)
-    missing = [one for one in first.chain if isinstance(one, str) and one not in found.chain]
+    authorizers = load_authorization_config(path)
+    missing = [mode for mode in first.chain if isinstance(mode, str) and mode not in authorizers.chain]
     if missing:
         raise ValueError(f"{path}: authorizers: {', '.join(missing)} may be removed only with a restart")
-    return found
+    return authorizers

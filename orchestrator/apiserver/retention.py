@@ -6,7 +6,7 @@ All events written within a minute share a lease, so that many events do not nee
 from __future__ import annotations
 
 from orchestrator.apiserver.keys import resource_prefix
-from orchestrator.apiserver.storage import Storage
+from orchestrator.apiserver.storage import StoreClient
 from orchestrator.store.protocol import Change
 
 LEASE_SECONDS = 60.0
@@ -22,19 +22,21 @@ class EventLeases:
         self._lease = 0
         self._until = 0.0
 
-    async def attach(self, storage: Storage, changes: list[Change], now: float) -> list[Change]:
+    async def attach(self, storage: StoreClient, changes: list[Change], now: float) -> list[Change]:
         """The changes, with a lease on each one that writes an event."""
-        events = [at for at, put in enumerate(changes) if put.key.startswith(EVENTS) and put.parts is not None]
+        events = [
+            position for position, put in enumerate(changes) if put.key.startswith(EVENTS) and put.parts is not None
+        ]
         if not events:
             return changes
         if now >= self._until:
-            self._lease = await storage.grant(self._ttl + LEASE_SECONDS)
+            self._lease = await storage.grant_lease(self._ttl + LEASE_SECONDS)
             self._until = now + LEASE_SECONDS
         leased = list(changes)
-        for at in events:
-            leased[at] = _leased(changes[at], self._lease)
+        for position in events:
+            leased[position] = _attach_lease(changes[position], self._lease)
         return leased
 
 
-def _leased(change: Change, lease: int) -> Change:
+def _attach_lease(change: Change, lease: int) -> Change:
     return Change(change.key, change.parts, change.expect, change.fields, lease, change.cause)

@@ -15,46 +15,46 @@ SELF_SIGNED = 18
 SECONDS = 10.0
 
 
-async def trust(
-    context: ssl.SSLContext, authorities: bytes, place: tuple[str, int], name: str | None, fault: Exception
+async def trust_self_issued(
+    context: ssl.SSLContext, authorities: bytes, address: tuple[str, int], name: str | None, error: Exception
 ) -> bool:
-    """Let ``context`` trust the certificate of the server at ``place`` if one of ``authorities`` (PEM) has signed it.
+    """Let ``context`` trust the certificate of the server at ``address`` if one of ``authorities`` (PEM) has signed it.
 
-    ``fault`` is the error of OpenSSL, and ``name`` is the server name that the client expects.
+    ``error`` is the error of OpenSSL, and ``name`` is the server name that the client expects.
 
     Returns True if the connection can now be tried again. OpenSSL still checks names, dates and purpose.
     """
-    if getattr(fault, "verify_code", 0) != SELF_SIGNED or not authorities:
+    if getattr(error, "verify_code", 0) != SELF_SIGNED or not authorities:
         return False
-    shown = await _certificate_of(place, name)
-    if not _is_signed(shown, authorities):
+    certificate = await _fetch_server_certificate(address, name)
+    if not _is_signed_by_authority(certificate, authorities):
         return False
-    context.load_verify_locations(cadata=shown)
+    context.load_verify_locations(cadata=certificate)
     return True
 
 
-async def _certificate_of(place: tuple[str, int], name: str | None) -> bytes:
+async def _fetch_server_certificate(address: tuple[str, int], name: str | None) -> bytes:
     """The certificate that a server presents, in DER. Raises ``OSError`` and ``TimeoutError``."""
     unchecked = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     unchecked.check_hostname, unchecked.verify_mode = False, ssl.CERT_NONE
     async with asyncio.timeout(SECONDS):
-        _, writer = await asyncio.open_connection(*place, ssl=unchecked, server_hostname=name)
+        _, writer = await asyncio.open_connection(*address, ssl=unchecked, server_hostname=name)
         try:
-            shown: bytes = writer.get_extra_info("ssl_object").getpeercert(binary_form=True)
-            return shown
+            certificate: bytes = writer.get_extra_info("ssl_object").getpeercert(binary_form=True)
+            return certificate
         finally:
             writer.close()
 
 
-def _is_signed(shown: bytes, authorities: bytes) -> bool:
+def _is_signed_by_authority(der: bytes, authorities: bytes) -> bool:
     from cryptography import x509
     from cryptography.exceptions import InvalidSignature
 
-    found, now = x509.load_der_x509_certificate(shown), datetime.now(UTC)
+    certificate, now = x509.load_der_x509_certificate(der), datetime.now(UTC)
     for authority in x509.load_pem_x509_certificates(authorities):
         try:
             signs = authority.extensions.get_extension_for_class(x509.BasicConstraints).value.ca
-            found.verify_directly_issued_by(authority)
+            certificate.verify_directly_issued_by(authority)
         except (x509.ExtensionNotFound, InvalidSignature, ValueError, TypeError):
             continue
         if signs and authority.not_valid_before_utc <= now <= authority.not_valid_after_utc:

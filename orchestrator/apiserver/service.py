@@ -10,45 +10,49 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from orchestrator.apiserver.outbound import CallError, Outbound
+from orchestrator.apiserver.outbound import CallError, OutboundClient
 from orchestrator.client.credentials import build_authorization_headers, create_tls_context
 from orchestrator.client.errors import KubeconfigError
-from orchestrator.client.kubeconfig import Access, load
+from orchestrator.client.kubeconfig import ClusterAccess, load_kubeconfig
 
 T = TypeVar("T")
 
 
-class Service:
-    def __init__(self, access: Access) -> None:
+class WebhookService:
+    def __init__(self, access: ClusterAccess) -> None:
         self._access = access
 
     @cached_property
-    def _tls(self) -> ssl.SSLContext | bool:
+    def _tls_context(self) -> ssl.SSLContext | bool:
         return create_tls_context(self._access) or False
 
-    def _credentials(self) -> dict[str, str]:
+    def _build_auth_headers(self) -> dict[str, str]:
         try:
             return build_authorization_headers(self._access)
         except OSError as error:
             raise CallError(f"cannot read {self._access.token_file}: {error.strerror}") from error
 
-    async def send(self, outbound: Outbound, content: bytes, seconds: float) -> None:
-        """POST a JSON text; the body of the answer is ignored. Raises ``CallError``."""
-        await outbound.exchange(self._access.server, self._tls, seconds, content, self._credentials())
+    async def send(self, outbound: OutboundClient, content: bytes, seconds: float) -> None:
+        """POST a JSON text; the body of the response is ignored. Raises ``CallError``."""
+        await outbound.request_bytes(
+            self._access.server, self._tls_context, seconds, content, self._build_auth_headers()
+        )
 
-    async def ask(self, outbound: Outbound, review: Mapping[str, Any], seconds: float, kind: type[T]) -> T:
-        """The status of the answered review. Raises ``CallError``."""
+    async def request_review(
+        self, outbound: OutboundClient, review: Mapping[str, Any], seconds: float, kind: type[T]
+    ) -> T:
+        """Send a review to the webhook and return the status in its response. Raises ``CallError``."""
         url = self._access.server
-        found = await outbound.call(url, self._tls, seconds, review, self._credentials())
+        response = await outbound.request_json(url, self._tls_context, seconds, review, self._build_auth_headers())
         try:
-            return msgspec.convert(found.get("status") or {}, kind)
+            return msgspec.convert(response.get("status") or {}, kind)
         except msgspec.ValidationError as error:
             raise CallError(f"POST {url}: the answer is wrong: {error}") from error
 
 
-def read_service(path: Path) -> Service:
-    """Raises ValueError, whose message names the file."""
+def read_service(path: Path) -> WebhookService:
+    """Read a webhook's kubeconfig file. Raises ValueError, whose message names the file."""
     try:
-        return Service(load(path))
+        return WebhookService(load_kubeconfig(path))
     except KubeconfigError as error:
         raise ValueError(str(error)) from error

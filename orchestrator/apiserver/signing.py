@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.certs import CERT_DAYS, Pair, load_key
+from orchestrator.apiserver.certs import CERT_DAYS, CertKeyPair, load_key
 
 if TYPE_CHECKING:
     from cryptography import x509
@@ -67,11 +67,11 @@ def read_request(pem: bytes) -> x509.CertificateSigningRequest:
     return request
 
 
-def organizations(request: x509.CertificateSigningRequest) -> list[str]:
+def subject_organizations(request: x509.CertificateSigningRequest) -> list[str]:
     """The groups of the user that the certificate is for."""
     from cryptography.x509.oid import NameOID
 
-    return [str(each.value) for each in request.subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)]
+    return [str(attribute.value) for attribute in request.subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)]
 
 
 def common_name(request: x509.CertificateSigningRequest) -> str:
@@ -82,7 +82,7 @@ def common_name(request: x509.CertificateSigningRequest) -> str:
     return str(names[0].value) if names else ""
 
 
-def sign_spec(ca: Pair, spec: Object, now: float) -> bytes | None:
+def sign_spec(ca: CertKeyPair, spec: Object, now: float) -> bytes | None:
     """The certificate (PEM) for the spec of a CertificateSigningRequest, valid for a year or less.
 
     None: another program has to sign it. Raises ValueError for a request that breaks the rules of its signer.
@@ -92,10 +92,10 @@ def sign_spec(ca: Pair, spec: Object, now: float) -> bytes | None:
         return None
     request = read_request(base64.b64decode(spec["request"]))
     rule(request, set(usages))
-    return _signed(ca, request, usages, spec.get("expirationSeconds"), now)
+    return _sign_request(ca, request, usages, spec.get("expirationSeconds"), now)
 
 
-def kubelet_of(spec: Object) -> str:
+def requested_kubelet_user(spec: Object) -> str:
     """The user ``system:node:NAME`` for whose kubelet a client certificate is requested; "" for other requests."""
     if spec.get("signerName") != KUBELET_CLIENT:
         return ""
@@ -116,7 +116,7 @@ def _check_client(request: x509.CertificateSigningRequest, usages: set[str]) -> 
 
 def _check_kubelet_client(request: x509.CertificateSigningRequest, usages: set[str]) -> None:
     _check_organization(request)
-    for kind, names in _alternative_names(request).items():
+    for kind, names in _read_alternative_names(request).items():
         if names:
             raise ValueError(f"{kind} subjectAltNames are not allowed")
     _check_common_name(request)
@@ -125,7 +125,7 @@ def _check_kubelet_client(request: x509.CertificateSigningRequest, usages: set[s
 
 def _check_kubelet_serving(request: x509.CertificateSigningRequest, usages: set[str]) -> None:
     _check_organization(request)
-    names = _alternative_names(request)
+    names = _read_alternative_names(request)
     if not names["DNS"] and not names["IP"]:
         raise ValueError("DNS or IP subjectAltName is required")
     for kind in ("Email", "URI"):
@@ -136,7 +136,7 @@ def _check_kubelet_serving(request: x509.CertificateSigningRequest, usages: set[
 
 
 def _check_organization(request: x509.CertificateSigningRequest) -> None:
-    if organizations(request) != [NODES]:
+    if subject_organizations(request) != [NODES]:
         raise ValueError(f"subject organization is not {NODES}")
 
 
@@ -152,7 +152,7 @@ def _check_usages(usages: set[str], wanted: list[str]) -> None:
         raise ValueError(f"usages did not match [{' '.join(wanted)}]")
 
 
-def _alternative_names(request: x509.CertificateSigningRequest) -> dict[str, list[Any]]:
+def _read_alternative_names(request: x509.CertificateSigningRequest) -> dict[str, list[Any]]:
     from cryptography import x509
 
     try:
@@ -176,8 +176,8 @@ SIGNERS: dict[str, Callable[[x509.CertificateSigningRequest, set[str]], None]] =
 """The rule of each built-in signer; raises ValueError."""
 
 
-def _signed(
-    ca: Pair, request: x509.CertificateSigningRequest, usages: Collection[str], seconds: int | None, now: float
+def _sign_request(
+    ca: CertKeyPair, request: x509.CertificateSigningRequest, usages: Collection[str], seconds: int | None, now: float
 ) -> bytes:
     from cryptography import x509
     from cryptography.hazmat.primitives import hashes, serialization
@@ -185,15 +185,15 @@ def _signed(
     issuer, key = x509.load_pem_x509_certificate(ca.certificate), load_key(ca.key)
     longest = CERT_DAYS * 86400
     lifetime = longest if seconds is None else min(max(seconds, MIN_SECONDS), longest)
-    moment = datetime.datetime.fromtimestamp(int(now), datetime.UTC)
+    timestamp = datetime.datetime.fromtimestamp(int(now), datetime.UTC)
     builder = (
         x509.CertificateBuilder()
         .subject_name(request.subject)
         .issuer_name(issuer.subject)
         .public_key(request.public_key())
         .serial_number(x509.random_serial_number())
-        .not_valid_before(moment - datetime.timedelta(seconds=BACKDATE_SECONDS))
-        .not_valid_after(min(moment + datetime.timedelta(seconds=lifetime), issuer.not_valid_after_utc))
+        .not_valid_before(timestamp - datetime.timedelta(seconds=BACKDATE_SECONDS))
+        .not_valid_after(min(timestamp + datetime.timedelta(seconds=lifetime), issuer.not_valid_after_utc))
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(key.public_key()), critical=False)
     )

@@ -7,11 +7,12 @@ from typing import TypeVar
 
 from actors import AskTimeout, Down, MailboxFull, Ref, Refused
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.encoded import Encoded
+from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.store.protocol import (
     MAX_BATCH_OPS,
     Batch,
     Change,
+    ChangeResult,
     Get,
     GetReply,
     LeaseGrant,
@@ -19,7 +20,6 @@ from orchestrator.store.protocol import (
     LeaseRevoke,
     Range,
     RangeReply,
-    Result,
     StoreRequest,
     Txn,
     Value,
@@ -46,7 +46,7 @@ INEXACT = (
 )
 
 
-class Storage:
+class StoreClient:
     """The operations of the store."""
 
     converts = False
@@ -59,12 +59,12 @@ class Storage:
     def store(self) -> Ref[StoreRequest]:
         return self._store
 
-    async def converted(self, values: Sequence[Value]) -> Sequence[Value]:
+    async def convert_values(self, values: Sequence[Value]) -> Sequence[Value]:
         """Convert values from a watch as a read would convert them. This base class returns them unchanged."""
         return values
 
     async def get(self, keys: Sequence[str], revision: int = 0) -> GetReply:
-        return await self._ask(self._store.ask(Get(list(keys), revision), STORE_SECONDS))
+        return await self._await_reply(self._store.ask(Get(list(keys), revision), STORE_SECONDS))
 
     async def range(
         self,
@@ -76,35 +76,37 @@ class Storage:
         fields: Mapping[str, str] | None = None,
         count_only: bool = False,
     ) -> RangeReply:
-        asked = Range(prefix, after, limit, revision, dict(fields or {}), count_only)
-        return await self._ask(self._store.ask(asked, STORE_SECONDS))
+        request = Range(prefix, after, limit, revision, dict(fields or {}), count_only)
+        return await self._await_reply(self._store.ask(request, STORE_SECONDS))
 
-    async def stamp(self, prefix: str, fields: Mapping[str, str]) -> RangeReply:
+    async def read_range_stamp(self, prefix: str, fields: Mapping[str, str]) -> RangeReply:
         """The stamp of a range (its number of values and their highest mod revision), read without the values."""
-        return await self._ask(self._store.ask(Range(prefix, fields=dict(fields), stamp_only=True), STORE_SECONDS))
+        return await self._await_reply(
+            self._store.ask(Range(prefix, fields=dict(fields), stamp_only=True), STORE_SECONDS)
+        )
 
-    async def commit(self, changes: Sequence[Change]) -> list[Result]:
+    async def commit(self, changes: Sequence[Change]) -> list[ChangeResult]:
         """Make independent changes. Returns their results in order."""
-        results: list[Result] = []
+        results: list[ChangeResult] = []
         for start in range(0, len(changes), MAX_BATCH_OPS):
             part = list(changes[start : start + MAX_BATCH_OPS])
-            reply = await self._ask(self._store.ask(Batch(part), STORE_SECONDS))
+            reply = await self._await_reply(self._store.ask(Batch(part), STORE_SECONDS))
             results.extend(reply.results)
         return results
 
-    async def together(self, changes: Sequence[Change]) -> list[Result]:
+    async def commit_atomically(self, changes: Sequence[Change]) -> list[ChangeResult]:
         """Make all changes at one revision, or none. Changes that cause a failure have an outcome other than DONE."""
-        return (await self._ask(self._store.ask(Txn([], list(changes)), STORE_SECONDS))).results
+        return (await self._await_reply(self._store.ask(Txn([], list(changes)), STORE_SECONDS))).results
 
-    async def grant(self, ttl_seconds: float) -> int:
+    async def grant_lease(self, ttl_seconds: float) -> int:
         """Create a lease."""
-        return (await self._ask(self._store.ask(LeaseGrant(ttl_seconds), STORE_SECONDS))).lease
+        return (await self._await_reply(self._store.ask(LeaseGrant(ttl_seconds), STORE_SECONDS))).lease
 
     async def keep_alive(self, lease: int) -> bool:
         """Renew the lease. False: it has ended."""
-        return await self._ask(self._kept_alive(lease))
+        return await self._await_reply(self._renew_lease(lease))
 
-    async def _kept_alive(self, lease: int) -> bool:
+    async def _renew_lease(self, lease: int) -> bool:
         try:
             await self._store.ask(LeaseKeepAlive(lease), STORE_SECONDS)
         except Refused as refused:
@@ -113,33 +115,33 @@ class Storage:
             return False
         return True
 
-    async def revoke(self, lease: int) -> None:
-        await self._ask(self._store.ask(LeaseRevoke(lease), STORE_SECONDS))
+    async def revoke_lease(self, lease: int) -> None:
+        await self._await_reply(self._store.ask(LeaseRevoke(lease), STORE_SECONDS))
 
     async def watch(self, watch: Watch) -> WatchReply:
-        return await self._ask(self._store.ask(watch, STORE_SECONDS))
+        return await self._await_reply(self._store.ask(watch, STORE_SECONDS))
 
     async def tell(self, message: WatchControl) -> None:
         await self._store.tell(message)
 
-    async def _ask(self, asked: Awaitable[R]) -> R:
+    async def _await_reply(self, reply: Awaitable[R]) -> R:
         try:
-            return await asked
+            return await reply
         except Refused as refused:
-            raise refusal(refused) from refused
-        except AskTimeout as late:
-            raise errors.timeout("request did not complete within the allotted timeout") from late
-        except (Down, MailboxFull) as gone:
-            raise errors.service_unavailable(f"the store does not answer: {gone}") from gone
+            raise translate_store_error(refused) from refused
+        except AskTimeout as timeout:
+            raise errors.timeout("request did not complete within the allotted timeout") from timeout
+        except (Down, MailboxFull) as error:
+            raise errors.service_unavailable(f"the store does not answer: {error}") from error
 
 
-def refusal(refused: Refused) -> errors.StatusError:
+def translate_store_error(refused: Refused) -> errors.StatusError:
     """The ``StatusError`` for a refusal of the store."""
     if refused.code == "compacted":
         return errors.expired(COMPACTED)
     if refused.code == "future":
-        asked, current = revisions_of(refused)
-        return errors.too_large_resource_version(asked, current)
+        requested, current = revisions_of(refused)
+        return errors.too_large_resource_version(requested, current)
     return errors.service_unavailable(f"the store refused: {refused.message}")
 
 
@@ -153,7 +155,7 @@ def revisions_of(refused: Refused) -> tuple[int, int]:
     return 0, 0
 
 
-def encoded_of(value: Value) -> Encoded:
+def encoded_of(value: Value) -> EncodedObject:
     """The object of a stored value."""
     metadata, status, rest = value.parts
-    return Encoded(metadata, status, rest, value.mod_revision)
+    return EncodedObject(metadata, status, rest, value.mod_revision)

@@ -25,7 +25,7 @@ class InvalidToken(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Claims:
+class TokenClaims:
     """The claims of a token: its ServiceAccount, the other objects to which it is bound, and its audiences."""
 
     namespace: str
@@ -41,7 +41,7 @@ class Claims:
     id: str = ""
 
 
-class Tokens:
+class TokenSigner:
     """Signs and verifies tokens. ``pem`` is a private key, ECDSA (as ``certs`` creates it) or RSA.
 
     The key is parsed at its first use, because the ``cryptography`` package takes 8 MB of memory.
@@ -49,11 +49,11 @@ class Tokens:
 
     def __init__(self, pem: bytes, issuer: str) -> None:
         self._pem = pem
-        self._verified: dict[str, tuple[Claims, float, float]] = {}
+        self._verified: dict[str, tuple[TokenClaims, float, float]] = {}
         self.issuer = issuer
 
     @cached_property
-    def _key(self) -> EllipticCurvePrivateKey | RSAPrivateKey:
+    def _private_key(self) -> EllipticCurvePrivateKey | RSAPrivateKey:
         from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
         from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey
         from cryptography.hazmat.primitives.serialization import load_pem_private_key
@@ -68,24 +68,24 @@ class Tokens:
         return hashlib.sha256(f"{purpose}\n".encode() + self._pem).digest()
 
     @cached_property
-    def _public(self) -> dict[str, str]:
+    def _public_jwk(self) -> dict[str, str]:
         """The public key as a JSON Web Key."""
         from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey
         from jwt.algorithms import ECAlgorithm, RSAAlgorithm
 
-        key = self._key
+        key = self._private_key
         if isinstance(key, RSAPrivateKey):
-            made = RSAAlgorithm.to_jwk(key.public_key(), as_dict=True)
-            return {"kty": "RSA", "alg": "RS256", "n": made["n"], "e": made["e"]}
-        made = ECAlgorithm.to_jwk(key.public_key(), as_dict=True)
-        return {"kty": "EC", "alg": ALGORITHMS[made["crv"]], "crv": made["crv"], "x": made["x"], "y": made["y"]}
+            jwk = RSAAlgorithm.to_jwk(key.public_key(), as_dict=True)
+            return {"kty": "RSA", "alg": "RS256", "n": jwk["n"], "e": jwk["e"]}
+        jwk = ECAlgorithm.to_jwk(key.public_key(), as_dict=True)
+        return {"kty": "EC", "alg": ALGORITHMS[jwk["crv"]], "crv": jwk["crv"], "x": jwk["x"], "y": jwk["y"]}
 
     @cached_property
     def key_id(self) -> str:
-        numbers = [self._public[name] for name in ("x", "y", "n", "e") if name in self._public]
-        return _b64(hashlib.sha256(".".join(numbers).encode()).digest())
+        numbers = [self._public_jwk[name] for name in ("x", "y", "n", "e") if name in self._public_jwk]
+        return _encode_base64url(hashlib.sha256(".".join(numbers).encode()).digest())
 
-    def sign(self, claims: Claims, issued: float, expires: float) -> str:
+    def sign(self, claims: TokenClaims, issued: float, expires: float) -> str:
         import jwt
 
         bound: Object = {
@@ -109,38 +109,42 @@ class Tokens:
             "nbf": int(issued),
             "sub": f"system:serviceaccount:{claims.namespace}:{claims.account}",
         }
-        return jwt.encode(body, self._key, algorithm=self._public["alg"], headers={"kid": self.key_id})
+        return jwt.encode(body, self._private_key, algorithm=self._public_jwk["alg"], headers={"kid": self.key_id})
 
-    def read(self, token: str, now: float) -> Claims:
+    def read(self, token: str, now: float) -> TokenClaims:
         """Verify signature, issuer and lifetime of a token and return its claims. Raises ``InvalidToken``.
 
         The signature of a token is verified once: clients send the same one with every request.
         """
-        found = self._verified.get(token)
-        if found is None:
-            found = self._verify(token)
+        verified = self._verified.get(token)
+        if verified is None:
+            verified = self._verify_signature(token)
             if len(self._verified) >= MAX_VERIFIED:
                 self._verified.clear()
-            self._verified[token] = found
-        claims, begin, end = found
+            self._verified[token] = verified
+        claims, begin, end = verified
         if not begin <= now < end:
             raise InvalidToken("service account token has expired" if now >= end else "not yet valid")
         return claims
 
-    def _verify(self, token: str) -> tuple[Claims, float, float]:
+    def _verify_signature(self, token: str) -> tuple[TokenClaims, float, float]:
         """Verify the token's signature and issuer. Returns its claims, and its ``nbf`` and ``exp`` times."""
         import jwt
 
         options: Any = {"verify_aud": False, "verify_exp": False, "verify_nbf": False, "verify_iat": False}
         try:
             body = jwt.decode(
-                token, self._key.public_key(), algorithms=[self._public["alg"]], issuer=self.issuer, options=options
+                token,
+                self._private_key.public_key(),
+                algorithms=[self._public_jwk["alg"]],
+                issuer=self.issuer,
+                options=options,
             )
-        except jwt.PyJWTError as wrong:
-            raise InvalidToken(str(wrong)) from wrong
+        except jwt.PyJWTError as error:
+            raise InvalidToken(str(error)) from error
         bound = body.get("kubernetes.io") or {}
         account, pod, secret, node = (bound.get(key) or {} for key in ("serviceaccount", "pod", "secret", "node"))
-        claims = Claims(
+        claims = TokenClaims(
             bound.get("namespace", ""),
             account.get("name", ""),
             account.get("uid", ""),
@@ -156,17 +160,17 @@ class Tokens:
         return claims, body.get("nbf", 0), body.get("exp", 0)
 
     def jwks(self) -> Object:
-        return {"keys": [{"use": "sig", "kid": self.key_id, **self._public}]}
+        return {"keys": [{"use": "sig", "kid": self.key_id, **self._public_jwk}]}
 
-    def discovery(self) -> Object:
+    def discovery_document(self) -> Object:
         return {
             "issuer": self.issuer,
             "jwks_uri": f"{self.issuer}/openid/v1/jwks",
             "response_types_supported": ["id_token"],
             "subject_types_supported": ["public"],
-            "id_token_signing_alg_values_supported": [self._public["alg"]],
+            "id_token_signing_alg_values_supported": [self._public_jwk["alg"]],
         }
 
 
-def _b64(data: bytes) -> str:
+def _encode_base64url(data: bytes) -> str:
     return base64.urlsafe_b64encode(data).rstrip(b"=").decode()

@@ -8,8 +8,9 @@ SCENARIOS = ("ready", "rolling", "scale", "failure", "churn", "standing", "servi
 
 
 @dataclass(frozen=True, slots=True)
-class Cell:
-    """``scenario`` is what happens after all pods are Ready and before they are deleted."""
+class BenchmarkCell:
+    """One benchmark configuration. ``scenario`` is what happens after all pods are Ready and before they are
+    deleted."""
 
     nodes: int
     pods: int
@@ -25,28 +26,28 @@ class Cell:
     """The share of nodes that fail."""
 
 
-CELLS: dict[str, Cell] = {
-    "100x1000": Cell(100, 1000, rounds=5),
-    "1000x5000": Cell(1000, 5000, rounds=3),
-    "1000x50x100": Cell(1000, 5000, 50, rounds=3),
-    "100x5000": Cell(100, 5000, 5, rounds=2),
-    "5000x1000": Cell(5000, 1000, 1, rounds=2),
-    "5000x5000": Cell(5000, 5000, 5, rounds=2),
-    "5000x30000": Cell(5000, 30_000, 30),
-    "5000x150000": Cell(5000, 150_000, 150, scenario="standing", seconds=60.0, rate=20.0),
-    "rolling": Cell(100, 1000, rounds=2, scenario="rolling"),
-    "scale": Cell(100, 1000, rounds=2, scenario="scale"),
-    "failure": Cell(1000, 5000, 50, scenario="failure"),
-    "churn": Cell(100, 1000, scenario="churn"),
-    "standing": Cell(1000, 5000, 5, scenario="standing", seconds=60.0, rate=20.0),
-    "services": Cell(100, 1000, 50, scenario="services"),
+CELLS: dict[str, BenchmarkCell] = {
+    "100x1000": BenchmarkCell(100, 1000, rounds=5),
+    "1000x5000": BenchmarkCell(1000, 5000, rounds=3),
+    "1000x50x100": BenchmarkCell(1000, 5000, 50, rounds=3),
+    "100x5000": BenchmarkCell(100, 5000, 5, rounds=2),
+    "5000x1000": BenchmarkCell(5000, 1000, 1, rounds=2),
+    "5000x5000": BenchmarkCell(5000, 5000, 5, rounds=2),
+    "5000x30000": BenchmarkCell(5000, 30_000, 30),
+    "5000x150000": BenchmarkCell(5000, 150_000, 150, scenario="standing", seconds=60.0, rate=20.0),
+    "rolling": BenchmarkCell(100, 1000, rounds=2, scenario="rolling"),
+    "scale": BenchmarkCell(100, 1000, rounds=2, scenario="scale"),
+    "failure": BenchmarkCell(1000, 5000, 50, scenario="failure"),
+    "churn": BenchmarkCell(100, 1000, scenario="churn"),
+    "standing": BenchmarkCell(1000, 5000, 5, scenario="standing", seconds=60.0, rate=20.0),
+    "services": BenchmarkCell(100, 1000, 50, scenario="services"),
 }
 """The cells of ``make bench-reconcile`` by name."""
-GROWTH = {
+GROWTH_SERIES = {
     "pods": ("5000x1000", "5000x5000", "5000x30000", "5000x150000"),
     "nodes": ("100x5000", "1000x5000", "5000x5000"),
 }
 """Series of cells in which one size grows, to compare the cost per pod."""
-LONG = ("5000x150000",)
+LONG_CELLS = ("5000x150000",)
 """The cells that the benchmark skips with ``--short``."""
 SHORT_CHURN_SECONDS = 60.0

@@ -22,71 +22,71 @@ import msgspec
 
 from actors import Actor, Ref, System
 from actors.cell import Cell
-from actors.overseer import Overseer
+from actors.overseer import SupervisorActor
 
 ALIGNMENT_BYTES = 16
 """The block size of Python's allocator."""
-_ATOMS = (int, float, str, bytes, bool, type(None))
-_BORDERS = (type, ModuleType, CodeType, BuiltinFunctionType, System, Ref, Cell, Actor)
+_LEAF_TYPES = (int, float, str, bytes, bool, type(None))
+_BOUNDARY_TYPES = (type, ModuleType, CodeType, BuiltinFunctionType, System, Ref, Cell, Actor)
 """The search stops at objects of these types: all actors share them, or they belong to another actor."""
 
-FIRST = ("Store", "ApiServer", "Informer")
+PRIORITY_ACTOR_CLASSES = ("Store", "ApiServer", "Informer")
 """The actor classes to which an object is attributed first if several actors reach it."""
 
-Held = dict[str, tuple[int, int]]
+MemoryByActorClass = dict[str, tuple[int, int]]
 """Bytes and number of objects for each class of actor."""
 
 
-def census(system: System) -> Held:
+def measure_actor_memory(system: System) -> MemoryByActorClass:
     """What the actors of ``system`` hold now. Stops the process for about 1 µs an object."""
     gc.collect()
     seen: set[int] = {id(system.loop), id(system.cells)}
     sizes: Counter[str] = Counter()
     counts: Counter[str] = Counter()
-    for cell in sorted(system.cells.values(), key=_rank):
-        if isinstance(cell.actor, Overseer):
+    for cell in sorted(system.cells.values(), key=_get_attribution_rank):
+        if isinstance(cell.actor, SupervisorActor):
             continue
         kind = type(cell.actor).__name__
-        size, count = reach(roots(cell), seen)
+        size, count = measure_reachable(iter_actor_roots(cell), seen)
         sizes[kind] += size
         counts[kind] += count
     return {kind: (size, counts[kind]) for kind, size in sizes.most_common()}
 
 
-def _rank(cell: Cell) -> int:
+def _get_attribution_rank(cell: Cell) -> int:
     kind = type(cell.actor).__name__
-    return FIRST.index(kind) if kind in FIRST else len(FIRST)
+    return PRIORITY_ACTOR_CLASSES.index(kind) if kind in PRIORITY_ACTOR_CLASSES else len(PRIORITY_ACTOR_CLASSES)
 
 
-def roots(cell: Cell) -> Iterator[Any]:
-    yield from _inside(cell.actor)
+def iter_actor_roots(cell: Cell) -> Iterator[Any]:
+    yield from _get_referents(cell.actor)
     for name in ("box", "timers", "links", "watchers", "tasks", "stash"):
         yield getattr(cell, name)
 
 
-def reach(roots: Iterable[Any], seen: set[int]) -> tuple[int, int]:
+def measure_reachable(roots: Iterable[Any], seen: set[int]) -> tuple[int, int]:
     """Size and number of the objects reachable from ``roots`` that are not in ``seen``. Adds them to ``seen``."""
     size = count = 0
     waiting = list(roots)
     while waiting:
-        held = waiting.pop()
-        if id(held) in seen or isinstance(held, _BORDERS):
+        obj = waiting.pop()
+        if id(obj) in seen or isinstance(obj, _BOUNDARY_TYPES):
             continue
-        seen.add(id(held))
+        seen.add(id(obj))
         count += 1
-        size += weight(held)
-        if not isinstance(held, _ATOMS):
-            waiting.extend(_inside(held))
+        size += get_allocated_size(obj)
+        if not isinstance(obj, _LEAF_TYPES):
+            waiting.extend(_get_referents(obj))
     return size, count
 
 
-def weight(held: Any) -> int:
-    return -(-sys.getsizeof(held) // ALIGNMENT_BYTES) * ALIGNMENT_BYTES
+def get_allocated_size(obj: Any) -> int:
+    return -(-sys.getsizeof(obj) // ALIGNMENT_BYTES) * ALIGNMENT_BYTES
 
 
-def _inside(held: Any) -> Iterable[Any]:
-    if isinstance(held, FunctionType):
-        return held.__closure__ or ()
-    if isinstance(held, msgspec.Struct):  # gc.get_referents finds nothing in a Struct without a GC header
-        return [getattr(held, name, None) for name in held.__struct_fields__]
-    return gc.get_referents(held)
+def _get_referents(obj: Any) -> Iterable[Any]:
+    if isinstance(obj, FunctionType):
+        return obj.__closure__ or ()
+    if isinstance(obj, msgspec.Struct):  # gc.get_referents finds nothing in a Struct without a GC header
+        return [getattr(obj, name, None) for name in obj.__struct_fields__]
+    return gc.get_referents(obj)

@@ -13,24 +13,24 @@ import gc
 import json
 import sys
 
-from orchestrator.bench.cell import Cell
-from orchestrator.bench.scenarios import rounds
-from orchestrator.bench.session import Session
+from orchestrator.bench.cell import BenchmarkCell
+from orchestrator.bench.scenarios import run_rounds
+from orchestrator.bench.session import BenchmarkSession
 from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
-from orchestrator.client.kubeconfig import load
+from orchestrator.client.kubeconfig import load_kubeconfig
 from orchestrator.daemon.loop import new_loop
 
 
-async def run(kubeconfig: str, cell: Cell) -> None:
-    transport = HttpTransport(load(kubeconfig))
-    session = Session(cell, Client(transport), transport)
+async def run_client(kubeconfig: str, cell: BenchmarkCell) -> None:
+    transport = HttpTransport(load_kubeconfig(kubeconfig))
+    session = BenchmarkSession(cell, Client(transport), transport)
     tasks: list[asyncio.Task[None]] = []
     try:
-        await session.settled()
-        tasks = [asyncio.create_task(session.watch()), asyncio.create_task(session.probe())]
-        driving = asyncio.create_task(rounds(session))
-        tasks.append(driving)
+        await session.wait_for_cluster()
+        tasks = [asyncio.create_task(session.watch_pods()), asyncio.create_task(session.probe_api_latency())]
+        rounds_task = asyncio.create_task(run_rounds(session))
+        tasks.append(rounds_task)
         await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         for task in tasks:
             if task.done():
@@ -45,9 +45,9 @@ async def run(kubeconfig: str, cell: Cell) -> None:
 def main() -> int:
     gc.disable()
     # With 30,000 pods a garbage collection took up to 1.3 s, which would count as latency of the server.
-    first = json.loads(sys.stdin.readline())
+    config = json.loads(sys.stdin.readline())
     with asyncio.Runner(loop_factory=new_loop) as runner:
-        runner.run(run(first["kubeconfig"], Cell(**first["cell"])))
+        runner.run(run_client(config["kubeconfig"], BenchmarkCell(**config["cell"])))
     return 0
 
 

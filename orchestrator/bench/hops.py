@@ -19,7 +19,7 @@ SAMPLE_SECONDS = 0.001
 MAX_FRAMES = 60
 """The maximum number of frames recorded for one stack, starting with the innermost."""
 
-HOPS: tuple[tuple[str, str], ...] = (
+COMPONENT_BY_PATH: tuple[tuple[str, str], ...] = (
     ("orchestrator/bench/", "measuring client"),
     ("orchestrator/apiserver/http/", "door"),
     ("orchestrator/apiserver/writes/create.py", "apiserver: create"),
@@ -39,94 +39,98 @@ HOPS: tuple[tuple[str, str], ...] = (
     ("orchestrator/kubelet/", "kubelet"),
 )
 """The component for each path; the first match counts. Code in other files is charged to its caller."""
-SHARED = "apiserver: chain and commit"
+SHARED_COMPONENT = "apiserver: chain and commit"
 """The component name for API server code that all verbs share. Its time is charged to the calling verb, if any."""
 
 
-class Hops:
+class CpuProfiler:
     """A context manager that samples the main thread and sums up CPU seconds by component."""
 
     def __init__(self) -> None:
         self.stacks: Counter[tuple[str, ...]] = Counter()
-        self.collecting = 0.0
+        self.gc_seconds = 0.0
         """Seconds in the garbage collector, included in ``seconds``."""
         self.seconds = 0.0
-        self._began = 0.0
-        self._collect_began = 0.0
-        self._before: Any = None
+        self._started_at = 0.0
+        self._gc_started_at = 0.0
+        self._previous_handler: Any = None
 
-    def __enter__(self) -> Hops:
-        self._before = signal.signal(signal.SIGPROF, self._sample)
+    def __enter__(self) -> CpuProfiler:
+        self._previous_handler = signal.signal(signal.SIGPROF, self._record_sample)
         signal.setitimer(signal.ITIMER_PROF, SAMPLE_SECONDS, SAMPLE_SECONDS)
-        gc.callbacks.append(self._collector)
-        self._began = time.thread_time()
+        gc.callbacks.append(self._on_gc_phase)
+        self._started_at = time.thread_time()
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        self.seconds += time.thread_time() - self._began
+        self.seconds += time.thread_time() - self._started_at
         signal.setitimer(signal.ITIMER_PROF, 0)
         # With the default handler, a SIGPROF that is still pending would end the process.
-        signal.signal(signal.SIGPROF, signal.SIG_IGN if self._before is signal.SIG_DFL else self._before)
-        gc.callbacks.remove(self._collector)
+        signal.signal(
+            signal.SIGPROF, signal.SIG_IGN if self._previous_handler is signal.SIG_DFL else self._previous_handler
+        )
+        gc.callbacks.remove(self._on_gc_phase)
 
-    def microseconds(self, per: int) -> dict[str, float]:
+    def compute_microseconds(self, per: int) -> dict[str, float]:
         """CPU microseconds divided by ``per``: by component, largest first, then garbage collector and total."""
         total = sum(self.stacks.values()) or 1
-        spent: Counter[str] = Counter()
+        samples: Counter[str] = Counter()
         for stack, count in self.stacks.items():
-            spent[hop_of(stack)] += count
-        scale = (self.seconds - self.collecting) / total / per * 1e6
-        found = {hop: round(count * scale, 1) for hop, count in spent.most_common()}
-        found["garbage collector"] = round(self.collecting / per * 1e6, 1)
-        found["main thread, all"] = round(self.seconds / per * 1e6, 1)
-        return found
+            samples[find_stack_component(stack)] += count
+        scale = (self.seconds - self.gc_seconds) / total / per * 1e6
+        by_component = {component: round(count * scale, 1) for component, count in samples.most_common()}
+        by_component["garbage collector"] = round(self.gc_seconds / per * 1e6, 1)
+        by_component["main thread, all"] = round(self.seconds / per * 1e6, 1)
+        return by_component
 
-    def table(self, per: int) -> str:
-        """``microseconds`` as a text table."""
-        return "\n".join(f"  {hop:<34}{spent:>9.1f}" for hop, spent in self.microseconds(per).items())
+    def format_table(self, per: int) -> str:
+        """Format the result of ``compute_microseconds`` as a text table."""
+        return "\n".join(
+            f"  {component:<34}{spent:>9.1f}" for component, spent in self.compute_microseconds(per).items()
+        )
 
-    def write(self, path: Path) -> None:
+    def write_folded_stacks(self, path: Path) -> None:
         """Write the stacks for flame graph tools: frames from the outermost, joined by semicolons, and their count."""
         lines = (f"{';'.join(reversed(stack))} {count}\n" for stack, count in self.stacks.most_common())
         path.write_text("".join(lines))
 
-    def _sample(self, _number: int, frame: FrameType | None) -> None:
+    def _record_sample(self, _signal_number: int, frame: FrameType | None) -> None:
         stack: list[str] = []
         while frame is not None and len(stack) < MAX_FRAMES:
             code = frame.f_code
-            stack.append(f"{_short(code.co_filename)}:{code.co_qualname}")
+            stack.append(f"{_shorten_filename(code.co_filename)}:{code.co_qualname}")
             frame = frame.f_back
         self.stacks[tuple(stack)] += 1
 
-    def _collector(self, phase: str, _facts: dict[str, int]) -> None:
+    def _on_gc_phase(self, phase: str, _info: dict[str, int]) -> None:
         if phase == "start":
-            self._collect_began = time.thread_time()
+            self._gc_started_at = time.thread_time()
         else:
-            self.collecting += time.thread_time() - self._collect_began
+            self.gc_seconds += time.thread_time() - self._gc_started_at
 
 
-def hop_of(stack: tuple[str, ...]) -> str:
+def find_stack_component(stack: tuple[str, ...]) -> str:
     """The component of a stack that begins with its innermost frame."""
-    found = ""
+    fallback = ""
     for frame in stack:
-        hop = _hop_of_frame(frame)
-        if hop and hop != SHARED:
-            return hop
-        found = found or hop
-    if found:
-        return found
+        component = _find_frame_component(frame)
+        if component and component != SHARED_COMPONENT:
+            return component
+        fallback = fallback or component
+    if fallback:
+        return fallback
     return "actors" if any(frame.startswith("actors/") for frame in stack) else "loop"
 
 
-def _hop_of_frame(frame: str) -> str:
+def _find_frame_component(frame: str) -> str:
     if frame.startswith("orchestrator/controllers/"):
         return "controller: " + frame.partition(".py")[0].rpartition("/")[2]
-    return next((hop for path, hop in HOPS if frame.startswith(path)), "")
+    return next((component for path, component in COMPONENT_BY_PATH if frame.startswith(path)), "")
 
 
-def _short(filename: str) -> str:
+def _shorten_filename(filename: str) -> str:
     for package in ("orchestrator/", "actors/"):
         position = filename.rfind(f"/{package}")
         if position >= 0:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
 
-LOST_SECONDS = 5
+LOST_NODE_TOLERATION_SECONDS = 5
 """How long pods of the failure scenario stay on a node that is not ready. The default of Kubernetes is 300 s."""
 _TAINTS = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 
 
-def pod_spec() -> Object:
+def build_pod_spec() -> Object:
     container = {
         "name": "web",
         "image": "registry.example.com/team/web:1.4.2",
@@ -21,12 +21,13 @@ def pod_spec() -> Object:
     return {"containers": [container]}
 
 
-def deployment(name: str, replicas: int, *, impatient: bool = False) -> Object:
-    """The manifest of a Deployment. With ``impatient`` its pods are evicted from a lost node after ``LOST_SECONDS``."""
-    spec = pod_spec()
-    if impatient:
+def build_deployment(name: str, replicas: int, *, fast_eviction: bool = False) -> Object:
+    """Build the manifest of a Deployment. With ``fast_eviction`` its pods are evicted from a lost node after
+    ``LOST_NODE_TOLERATION_SECONDS``."""
+    spec = build_pod_spec()
+    if fast_eviction:
         spec["tolerations"] = [
-            {"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": LOST_SECONDS}
+            {"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": LOST_NODE_TOLERATION_SECONDS}
             for key in _TAINTS
         ]
     return {
@@ -41,13 +42,13 @@ def deployment(name: str, replicas: int, *, impatient: bool = False) -> Object:
     }
 
 
-def pod(name: str) -> Object:
+def build_pod(name: str) -> Object:
     labels = {"app": "churn", "tier": "front"}
     metadata = {"name": name, "namespace": "default", "labels": labels}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod_spec()}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": build_pod_spec()}
 
 
-def service(name: str, app: str) -> Object:
+def build_service(name: str, app: str) -> Object:
     return {
         "apiVersion": "v1",
         "kind": "Service",

@@ -10,7 +10,7 @@ from typing import Any
 
 import msgspec
 
-MAX_FAULTS = 100
+MAX_VIOLATIONS = 100
 """The maximum number of violations that get a message; further ones are only counted."""
 
 
@@ -41,12 +41,12 @@ class _Pod(msgspec.Struct):
     status: _Status = msgspec.field(default_factory=_Status)
 
 
-class WatchLine(msgspec.Struct):
+class PodWatchEvent(msgspec.Struct):
     type: str
     object: _Pod
 
 
-decode_line = msgspec.json.Decoder(WatchLine).decode
+decode_watch_event = msgspec.json.Decoder(PodWatchEvent).decode
 
 
 class TrackedPod(msgspec.Struct):
@@ -70,70 +70,75 @@ class PodTracker:
 
     def __init__(self) -> None:
         self.pods: dict[str, TrackedPod] = {}
-        self.fault_count = 0
-        self.faults: list[str] = []
-        self.starts: list[float] = []
+        self.violation_count = 0
+        self.violations: list[str] = []
+        self.startup_latencies: list[float] = []
         """Seconds from creation to Ready, as seen by the watcher."""
         self.ready = 0
         self.events = 0
 
-    def take(self, line: WatchLine, now: float) -> None:
+    def record_event(self, event: PodWatchEvent, now: float) -> None:
         """Process one event, received at ``now``."""
-        pod = line.object
-        if line.type == "BOOKMARK":
+        pod = event.object
+        if event.type == "BOOKMARK":
             return
         self.events += 1
         meta = pod.metadata
-        seen = self.pods.get(meta.uid)
-        if line.type == "DELETED":
-            if seen is not None:
-                self._set_ready(seen, False)
+        tracked = self.pods.get(meta.uid)
+        if event.type == "DELETED":
+            if tracked is not None:
+                self._set_ready(tracked, False)
                 del self.pods[meta.uid]
             return
         revision = int(meta.resourceVersion)
-        if seen is None:
+        if tracked is None:
             labels = meta.labels
-            seen = TrackedPod(meta.name, labels.get("app", ""), labels.get("pod-template-hash", ""), revision, now)
-            self.pods[meta.uid] = seen
+            tracked = TrackedPod(meta.name, labels.get("app", ""), labels.get("pod-template-hash", ""), revision, now)
+            self.pods[meta.uid] = tracked
             if pod.spec.nodeName:
-                self._fault(f"{meta.name} was never seen unbound")
-        self._follow(seen, pod, revision, now)
+                self._record_violation(f"{meta.name} was never seen unbound")
+        self._track_transitions(tracked, pod, revision, now)
 
-    def _follow(self, seen: TrackedPod, pod: _Pod, revision: int, now: float) -> None:
+    def _track_transitions(self, tracked: TrackedPod, pod: _Pod, revision: int, now: float) -> None:
         node = pod.spec.nodeName
-        if node and not seen.node:
-            seen.node, seen.bound = node, revision
-            if revision <= seen.created:
-                self._fault(f"{seen.name} was bound at revision {revision}, created at {seen.created}")
-        elif node != seen.node:
-            self._fault(f"{seen.name} moved from {seen.node} to {node or 'nowhere'}")
-        seen.deleting = pod.metadata.deletionTimestamp is not None
-        ready = any(one.type == "Ready" and one.status == "True" for one in pod.status.conditions)
-        if ready and not seen.ready:
-            seen.ready, seen.ready_at = revision, now
-            self.starts.append(now - seen.created_at)
-            if not seen.node or revision <= seen.bound:
-                self._fault(f"{seen.name} was Ready at revision {revision}, bound at {seen.bound or 'none'}")
-        self._set_ready(seen, ready and not seen.deleting)
+        if node and not tracked.node:
+            tracked.node, tracked.bound = node, revision
+            if revision <= tracked.created:
+                self._record_violation(f"{tracked.name} was bound at revision {revision}, created at {tracked.created}")
+        elif node != tracked.node:
+            self._record_violation(f"{tracked.name} moved from {tracked.node} to {node or 'nowhere'}")
+        tracked.deleting = pod.metadata.deletionTimestamp is not None
+        ready = any(condition.type == "Ready" and condition.status == "True" for condition in pod.status.conditions)
+        if ready and not tracked.ready:
+            tracked.ready, tracked.ready_at = revision, now
+            self.startup_latencies.append(now - tracked.created_at)
+            if not tracked.node or revision <= tracked.bound:
+                self._record_violation(
+                    f"{tracked.name} was Ready at revision {revision}, bound at {tracked.bound or 'none'}"
+                )
+        self._set_ready(tracked, ready and not tracked.deleting)
 
-    def _set_ready(self, seen: TrackedPod, ready: bool) -> None:
-        if ready != seen.is_ready:
-            seen.is_ready = ready
+    def _set_ready(self, tracked: TrackedPod, ready: bool) -> None:
+        if ready != tracked.is_ready:
+            tracked.is_ready = ready
             self.ready += 1 if ready else -1
 
-    def _fault(self, what: str) -> None:
-        self.fault_count += 1
-        if len(self.faults) < MAX_FAULTS:
-            self.faults.append(what)
+    def _record_violation(self, message: str) -> None:
+        self.violation_count += 1
+        if len(self.violations) < MAX_VIOLATIONS:
+            self.violations.append(message)
 
 
-def percentiles(values: Sequence[float]) -> dict[str, Any]:
+def compute_percentiles(values: Sequence[float]) -> dict[str, Any]:
     """p50, p90, p99 and maximum, in the unit of ``values``."""
     if not values:
         return {}
     ordered = sorted(values)
-    at = {name: ordered[min(len(ordered) - 1, int(len(ordered) * share))] for name, share in SHARES}
-    return {name: round(value, 6) for name, value in at.items()} | {"max": round(ordered[-1], 6), "count": len(ordered)}
+    by_name = {name: ordered[min(len(ordered) - 1, int(len(ordered) * share))] for name, share in PERCENTILES}
+    return {name: round(value, 6) for name, value in by_name.items()} | {
+        "max": round(ordered[-1], 6),
+        "count": len(ordered),
+    }
 
 
-SHARES = (("p50", 0.5), ("p90", 0.9), ("p99", 0.99))
+PERCENTILES = (("p50", 0.5), ("p90", 0.9), ("p99", 0.99))

@@ -11,126 +11,138 @@ from orchestrator.client.kinds import DEPLOYMENTS, ENDPOINTSLICES, NODES, PODS, 
 from orchestrator.client.protocol import Options
 from orchestrator.client.requests import list_
 
-PAGE = 2000
-SERVICE = "kubernetes.io/service-name"
+PAGE_SIZE = 2000
+SERVICE_NAME_LABEL = "kubernetes.io/service-name"
 
 
-async def recount(client: Client) -> list[str]:
-    """A message for each error; an empty list means that the state is correct."""
-    pods = await _all(client, PODS)
-    nodes = {one["metadata"]["name"]: one for one in await _all(client, NODES)}
-    sets = await _all(client, REPLICASETS)
-    deployments = await _all(client, DEPLOYMENTS)
-    faults = [*placed(pods, nodes), *counted(pods, sets, deployments)]
-    services = await _all(client, SERVICES)
-    return faults + served(pods, services, await _all(client, ENDPOINTSLICES))
+async def check_final_state(client: Client) -> list[str]:
+    """Check the cluster's state. Returns a message for each error; an empty list means that the state is correct."""
+    pods = await _list_all(client, PODS)
+    nodes = {node["metadata"]["name"]: node for node in await _list_all(client, NODES)}
+    replica_sets = await _list_all(client, REPLICASETS)
+    deployments = await _list_all(client, DEPLOYMENTS)
+    errors = [*check_placement(pods, nodes), *check_replica_counts(pods, replica_sets, deployments)]
+    services = await _list_all(client, SERVICES)
+    return errors + check_endpoints(pods, services, await _list_all(client, ENDPOINTSLICES))
 
 
-async def _all(client: Client, kind: Kind) -> list[Object]:
-    found: list[Object] = []
+async def _list_all(client: Client, kind: Kind) -> list[Object]:
+    objects: list[Object] = []
     token = ""
     while True:
-        page = await client.request(list_(kind, "", Options(limit=PAGE, continue_token=token)))
-        found += [item.decode() for item in page.items or ()]
+        page = await client.request(list_(kind, "", Options(limit=PAGE_SIZE, continue_token=token)))
+        objects += [item.decode() for item in page.items or ()]
         token = page.continue_token
         if not token:
-            return found
+            return objects
 
 
-def placed(pods: list[Object], nodes: dict[str, Object]) -> list[str]:
-    """Every pod is on an existing node with enough room for all its pods, and no two running pods share an address."""
-    faults: list[str] = []
-    used: dict[str, list[Object]] = defaultdict(list)
-    addresses = Counter(pod.get("status", {}).get("podIP") for pod in pods if running(pod))
+def check_placement(pods: list[Object], nodes: dict[str, Object]) -> list[str]:
+    """Check that every pod is on an existing node with enough room for all its pods, and that no two running pods share
+    an address."""
+    errors: list[str] = []
+    pods_by_node: dict[str, list[Object]] = defaultdict(list)
+    addresses = Counter(pod.get("status", {}).get("podIP") for pod in pods if is_running(pod))
     for pod in pods:
         name, node = pod["metadata"]["name"], pod["spec"].get("nodeName", "")
         if not node:
-            faults.append(f"pod {name} is bound to no node")
+            errors.append(f"pod {name} is bound to no node")
         elif node not in nodes:
-            faults.append(f"pod {name} is on {node}, which is not there")
+            errors.append(f"pod {name} is on {node}, which is not there")
         else:
-            used[node].append(pod)
-        if running(pod) and addresses[pod["status"].get("podIP")] != 1:
-            faults.append(f"pod {name} shares the address {pod['status'].get('podIP')}")
-    for node, held in used.items():
-        faults += _over(nodes[node], held)
-    return faults
+            pods_by_node[node].append(pod)
+        if is_running(pod) and addresses[pod["status"].get("podIP")] != 1:
+            errors.append(f"pod {name} shares the address {pod['status'].get('podIP')}")
+    for node, node_pods in pods_by_node.items():
+        errors += _check_node_capacity(nodes[node], node_pods)
+    return errors
 
 
-def running(pod: Object) -> bool:
+def is_running(pod: Object) -> bool:
     return bool(pod.get("status", {}).get("phase") == "Running")
 
 
-def ready(pod: Object) -> bool:
+def is_ready(pod: Object) -> bool:
     conditions = pod.get("status", {}).get("conditions") or ()
-    return any(one["type"] == "Ready" and one["status"] == "True" for one in conditions)
+    return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)
 
 
-def _over(node: Object, held: list[Object]) -> list[str]:
-    room = {name: Quantity.parse(value) for name, value in node["status"]["allocatable"].items()}
-    asked = {"pods": Quantity.of(len(held))}
-    for pod in held:
+def _check_node_capacity(node: Object, pods: list[Object]) -> list[str]:
+    allocatable = {name: Quantity.parse(value) for name, value in node["status"]["allocatable"].items()}
+    requested = {"pods": Quantity.from_units(len(pods))}
+    for pod in pods:
         for container in pod["spec"]["containers"]:
             for name, value in ((container.get("resources") or {}).get("requests") or {}).items():
-                asked[name] = asked.get(name, Quantity.of(0)) + Quantity.parse(value)
+                requested[name] = requested.get(name, Quantity.from_units(0)) + Quantity.parse(value)
     return [
-        f"node {node['metadata']['name']} has {room.get(name)} of {name}, its pods ask for {value}"
-        for name, value in asked.items()
-        if value > room.get(name, Quantity.of(0))
+        f"node {node['metadata']['name']} has {allocatable.get(name)} of {name}, its pods ask for {value}"
+        for name, value in requested.items()
+        if value > allocatable.get(name, Quantity.from_units(0))
     ]
 
 
-def counted(pods: list[Object], sets: list[Object], deployments: list[Object]) -> list[str]:
-    """The counts in the statuses of ReplicaSets and Deployments match the existing pods."""
-    faults: list[str] = []
+def check_replica_counts(pods: list[Object], replica_sets: list[Object], deployments: list[Object]) -> list[str]:
+    """Check that the counts in the statuses of ReplicaSets and Deployments match the existing pods."""
+    errors: list[str] = []
     owned: dict[str, list[Object]] = defaultdict(list)
     for pod in pods:
         for reference in pod["metadata"].get("ownerReferences", ()):
             owned[reference["uid"]].append(pod)
-    for each in sets:
-        faults += _status("ReplicaSet", each, owned[each["metadata"]["uid"]])
-    for each in deployments:
-        mine = [one for one in sets if any(r["uid"] == each["metadata"]["uid"] for r in _owners(one))]
-        faults += _status("Deployment", each, [pod for one in mine for pod in owned[one["metadata"]["uid"]]])
-    return faults
+    for workload in replica_sets:
+        errors += _check_status_counts("ReplicaSet", workload, owned[workload["metadata"]["uid"]])
+    for workload in deployments:
+        owned_sets = [
+            replica_set
+            for replica_set in replica_sets
+            if any(owner["uid"] == workload["metadata"]["uid"] for owner in _get_owner_references(replica_set))
+        ]
+        errors += _check_status_counts(
+            "Deployment", workload, [pod for replica_set in owned_sets for pod in owned[replica_set["metadata"]["uid"]]]
+        )
+    return errors
 
 
-def _owners(obj: Object) -> list[Object]:
+def _get_owner_references(obj: Object) -> list[Object]:
     return list(obj["metadata"].get("ownerReferences", ()))
 
 
-def _status(kind: str, owner: Object, pods: list[Object]) -> list[str]:
+def _check_status_counts(kind: str, owner: Object, pods: list[Object]) -> list[str]:
     alive = [pod for pod in pods if "deletionTimestamp" not in pod["metadata"]]
-    true = {"replicas": len(alive), "readyReplicas": sum(map(ready, alive))}
-    said = owner.get("status", {})
+    actual = {"replicas": len(alive), "readyReplicas": sum(map(is_ready, alive))}
+    reported = owner.get("status", {})
     return [
-        f"{kind} {owner['metadata']['name']} says {said.get(name, 0)} {name}, there are {count}"
-        for name, count in true.items()
-        if said.get(name, 0) != count
+        f"{kind} {owner['metadata']['name']} says {reported.get(name, 0)} {name}, there are {count}"
+        for name, count in actual.items()
+        if reported.get(name, 0) != count
     ]
 
 
-def served(pods: list[Object], services: list[Object], slices: list[Object]) -> list[str]:
-    """The ready addresses in a Service's EndpointSlices are those of the Ready pods that it selects."""
-    faults: list[str] = []
+def check_endpoints(pods: list[Object], services: list[Object], slices: list[Object]) -> list[str]:
+    """Check that the ready addresses in a Service's EndpointSlices are those of the Ready pods that it selects."""
+    errors: list[str] = []
     by_label: dict[tuple[str, str, str], set[str]] = defaultdict(set)
     for pod in pods:
-        if ready(pod) and "deletionTimestamp" not in pod["metadata"]:
+        if is_ready(pod) and "deletionTimestamp" not in pod["metadata"]:
             meta = pod["metadata"]
             for name, value in meta.get("labels", {}).items():
                 by_label[(meta["namespace"], name, value)].add(pod["status"]["podIP"])
-    told: dict[tuple[str, str], set[str]] = defaultdict(set)
-    for one in slices:
-        key = one["metadata"]["namespace"], one["metadata"].get("labels", {}).get(SERVICE, "")
-        for endpoint in one.get("endpoints") or ():
+    published: dict[tuple[str, str], set[str]] = defaultdict(set)
+    for endpoint_slice in slices:
+        key = (
+            endpoint_slice["metadata"]["namespace"],
+            endpoint_slice["metadata"].get("labels", {}).get(SERVICE_NAME_LABEL, ""),
+        )
+        for endpoint in endpoint_slice.get("endpoints") or ():
             if endpoint.get("conditions", {}).get("ready"):
-                told[key] |= set(endpoint["addresses"])
+                published[key] |= set(endpoint["addresses"])
     for service in services:
         selector = service["spec"].get("selector")
         if not selector:
             continue
         namespace, name = service["metadata"]["namespace"], service["metadata"]["name"]
-        wanted = set.intersection(*(by_label[(namespace, *pair)] for pair in selector.items()))
-        if wanted != told[(namespace, name)]:
-            faults.append(f"Service {name} names {len(told[(namespace, name)])} addresses, {len(wanted)} are Ready")
-    return faults
+        expected = set.intersection(*(by_label[(namespace, *pair)] for pair in selector.items()))
+        if expected != published[(namespace, name)]:
+            errors.append(
+                f"Service {name} names {len(published[(namespace, name)])} addresses, {len(expected)} are Ready"
+            )
+    return errors

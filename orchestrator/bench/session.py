@@ -12,8 +12,8 @@ from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
 from orchestrator.apimachinery.encoded import Object, encode_part
-from orchestrator.bench.cell import Cell
-from orchestrator.bench.pod_tracker import PodTracker, decode_line, percentiles
+from orchestrator.bench.cell import BenchmarkCell
+from orchestrator.bench.pod_tracker import PodTracker, compute_percentiles, decode_watch_event
 from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import CONFIGMAPS, NODES, PODS, SERVICEACCOUNTS
@@ -28,23 +28,23 @@ SAMPLE_SECONDS = 0.1
 """The interval between two samples of the number of Ready pods."""
 STUCK_SECONDS = 300.0
 """A phase fails when nothing has changed for this long."""
-PAGE = 500
+PAGE_SIZE = 500
 R = TypeVar("R")
 
 
 @dataclass(slots=True)
-class Session:
+class BenchmarkSession:
     """The client of one measurement, as the scenarios use it."""
 
-    cell: Cell
+    cell: BenchmarkCell
     client: Client
     transport: HttpTransport
     tracker: PodTracker = field(default_factory=PodTracker)
     latencies: dict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
-    silence: asyncio.Lock = field(default_factory=asyncio.Lock)
+    probe_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
     """While this lock is held, the task that measures API latency sends no requests."""
 
-    async def settled(self) -> None:
+    async def wait_for_cluster(self) -> None:
         """Wait until the default service account exists and every node is registered."""
         while True:
             accounts = await self.client.list(SERVICEACCOUNTS, "default")
@@ -53,82 +53,84 @@ class Session:
                 return
             await asyncio.sleep(SAMPLE_SECONDS)
 
-    async def watch(self) -> None:
+    async def watch_pods(self) -> None:
         """Watch all pods until cancelled."""
         listing = await self.client.request(list_(PODS, "", Options(limit=1)))
-        async for lines in self.transport.lines(watch(PODS, revision=listing.revision)):
+        async for lines in self.transport.iter_watch_lines(watch(PODS, revision=listing.revision)):
             now = time.perf_counter()
             for line in lines:
-                self.tracker.take(decode_line(line), now)
+                self.tracker.record_event(decode_watch_event(line), now)
         raise RuntimeError("the watch of pods ended")
 
-    async def probe(self) -> None:
+    async def probe_api_latency(self) -> None:
         """Send small requests all the time and measure their latencies."""
         number = 0
         while True:
             number += 1
             name = f"probe-{number}"
             patch = {"data": {"x": "2"}}
-            await self._probe("create", self.client.create(CONFIGMAPS, _config_map(name), "default"))
-            await self._probe("get", self.client.get(CONFIGMAPS, name, "default"))
-            await self._probe("update", self.client.update(CONFIGMAPS, _config_map(name) | {"data": {"x": "1"}}))
-            await self._probe("patch", self.client.request(_merge(name, patch)))
-            await self._probe("list", self.client.request(list_(PODS, "default", Options(limit=PAGE))))
-            await self._probe("delete", self.client.delete(CONFIGMAPS, name, "default"))
+            await self._send_probe("create", self.client.create(CONFIGMAPS, _build_config_map(name), "default"))
+            await self._send_probe("get", self.client.get(CONFIGMAPS, name, "default"))
+            await self._send_probe(
+                "update", self.client.update(CONFIGMAPS, _build_config_map(name) | {"data": {"x": "1"}})
+            )
+            await self._send_probe("patch", self.client.request(_build_merge_patch(name, patch)))
+            await self._send_probe("list", self.client.request(list_(PODS, "default", Options(limit=PAGE_SIZE))))
+            await self._send_probe("delete", self.client.delete(CONFIGMAPS, name, "default"))
 
-    async def _probe(self, verb: str, asked: Awaitable[Any]) -> None:
-        async with self.silence:
-            await self.timed(verb, asked)
+    async def _send_probe(self, verb: str, request: Awaitable[Any]) -> None:
+        async with self.probe_lock:
+            await self.time_request(verb, request)
         await asyncio.sleep(PROBE_SECONDS)
 
-    async def timed(self, verb: str, asked: Awaitable[R]) -> R:
-        """Await an answer and record its latency."""
+    async def time_request(self, verb: str, request: Awaitable[R]) -> R:
+        """Await a response and record its latency."""
         began = time.perf_counter()
-        answer = await asked
+        response = await request
         self.latencies[verb].append(time.perf_counter() - began)
-        return answer
+        return response
 
-    async def until(self, done: Any, what: str) -> list[tuple[float, int]]:
+    async def wait_until(self, done: Any, description: str) -> list[tuple[float, int]]:
         """Wait until ``done()``. Returns the number of Ready pods over time, in seconds since the call."""
         began = time.perf_counter()
         curve: list[tuple[float, int]] = []
-        seen, since = self.tracker.events, began
+        event_count, last_event_at = self.tracker.events, began
         while not done():
-            passed = time.perf_counter() - began
-            if not curve or passed - curve[-1][0] >= SAMPLE_SECONDS:
-                curve.append((round(passed, 3), self.tracker.ready))
-            if self.tracker.events != seen:
-                seen, since = self.tracker.events, time.perf_counter()
-            if time.perf_counter() - since > STUCK_SECONDS:
-                raise TimeoutError(f"{what}: {self.tracker.ready} pods Ready of {len(self.tracker.pods)}")
+            elapsed = time.perf_counter() - began
+            if not curve or elapsed - curve[-1][0] >= SAMPLE_SECONDS:
+                curve.append((round(elapsed, 3), self.tracker.ready))
+            if self.tracker.events != event_count:
+                event_count, last_event_at = self.tracker.events, time.perf_counter()
+            if time.perf_counter() - last_event_at > STUCK_SECONDS:
+                raise TimeoutError(f"{description}: {self.tracker.ready} pods Ready of {len(self.tracker.pods)}")
             await asyncio.sleep(TICK_SECONDS)
         curve.append((round(time.perf_counter() - began, 3), self.tracker.ready))
         return curve
 
-    def take_starts(self) -> dict[str, Any]:
+    def take_startup_latencies(self) -> dict[str, Any]:
         """Percentiles of the time from creation to Ready, for pods since the last call."""
-        starts, self.tracker.starts = self.tracker.starts, []
-        return percentiles(starts)
+        starts, self.tracker.startup_latencies = self.tracker.startup_latencies, []
+        return compute_percentiles(starts)
 
     def take_latencies(self) -> dict[str, Any]:
         """Percentiles of the API's latency by verb, for requests since the last call."""
-        found = {verb: percentiles(values) for verb, values in sorted(self.latencies.items())}
+        by_verb = {verb: compute_percentiles(values) for verb, values in sorted(self.latencies.items())}
         self.latencies.clear()
-        return found
+        return by_verb
 
 
-def _config_map(name: str) -> Object:
+def _build_config_map(name: str) -> Object:
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": "default"}}
 
 
-def _merge(name: str, patch: Object) -> Request:
+def _build_merge_patch(name: str, patch: Object) -> Request:
     target = CONFIGMAPS.target("default", name)
     return Request(Verb.PATCH, target, encode_part(patch), PatchType.MERGE)
 
 
-async def tell(document: Object) -> Object:
+async def ask_cluster_process(document: Object) -> Object:
     """Send a document to the cluster's process and wait for its reply."""
     print(json.dumps(document), flush=True)
     line = await asyncio.to_thread(sys.stdin.readline)
-    answer: Object = json.loads(line)
-    return answer
+    reply: Object = json.loads(line)
+    return reply

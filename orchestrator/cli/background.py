@@ -18,14 +18,17 @@ START_SECONDS = 60.0
 """How long a daemon may take until its API answers. Replaying a large log takes far less."""
 
 
-def detach(config: ClusterConfig) -> datadir.DaemonRecord:
+def start_detached_daemon(config: ClusterConfig) -> datadir.DaemonRecord:
     """Start the daemon in a session of its own and wait until its API answers. Raises ``CommandError`` if it fails."""
     assert config.data_dir is not None
-    return launch("podium up", config.data_dir, ["orchestrator.daemon", "--settings", json.dumps(document(config))])
+    return launch_daemon(
+        "podium up", config.data_dir, ["orchestrator.daemon", "--settings", json.dumps(document(config))]
+    )
 
 
-def launch(command: str, data_dir: Path, words: list[str]) -> datadir.DaemonRecord:
-    """Run the module and arguments in ``words`` in a session of its own, and wait until it reports that it is up.
+def launch_daemon(command: str, data_dir: Path, module_arguments: list[str]) -> datadir.DaemonRecord:
+    """Run the module and arguments in ``module_arguments`` in a session of its own, and wait until it reports that it
+    is up.
 
     Raises ``CommandError``, with the name of the ``command`` that a person has typed.
     """
@@ -36,21 +39,21 @@ def launch(command: str, data_dir: Path, words: list[str]) -> datadir.DaemonReco
         raise CommandError(
             f"{command}: cannot use {data_dir}: {error.strerror}; choose another with --data-dir"
         ) from error
-    reading, writing = os.pipe()
+    read_fd, write_fd = os.pipe()
     with log:
         process = subprocess.Popen(
-            [sys.executable, "-m", words[0], "--ready-fd", str(writing), *words[1:]],
+            [sys.executable, "-m", module_arguments[0], "--ready-fd", str(write_fd), *module_arguments[1:]],
             stdin=subprocess.DEVNULL,
             stdout=log,
             stderr=log,
             start_new_session=True,
-            pass_fds=(writing,),
+            pass_fds=(write_fd,),
             cwd="/",
         )
-    os.close(writing)
-    answer = first_line(reading, START_SECONDS)
-    if answer.get("error"):
-        raise CommandError(f"{command}: {answer['error']}")
+    os.close(write_fd)
+    report = read_startup_report(read_fd, START_SECONDS)
+    if report.get("error"):
+        raise CommandError(f"{command}: {report['error']}")
     record = datadir.read_record(data_dir)
     if record is None:
         process.kill()
@@ -58,10 +61,10 @@ def launch(command: str, data_dir: Path, words: list[str]) -> datadir.DaemonReco
     return record
 
 
-def first_line(descriptor: int, seconds: float) -> dict[str, Any]:
+def read_startup_report(descriptor: int, seconds: float) -> dict[str, Any]:
     """The line that the daemon writes when it is up or has failed; {} if there is none in time."""
     with os.fdopen(descriptor) as source:
         ready, _, _ = select.select([source], [], [], seconds)
         line = source.readline() if ready else ""
-    found: dict[str, Any] = json.loads(line) if line else {}
-    return found
+    report: dict[str, Any] = json.loads(line) if line else {}
+    return report

@@ -22,7 +22,7 @@ from orchestrator.bench.cell import CELLS, SCENARIOS
 from orchestrator.cli.terminal import CommandError
 
 if TYPE_CHECKING:
-    from orchestrator.bench.measure import Profile
+    from orchestrator.bench.measure import PhaseProfiles
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -40,7 +40,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--place", metavar="PART=PROCESS,...", help="run components in worker processes, as door=edge (see `podium up`)"
     )
-    parser.add_argument("--json", type=Path, help="also write the figures to this file")
+    parser.add_argument("--json", type=Path, help="also write the metrics to this file")
     parser.add_argument(
         "--data-dir", type=Path, help="directory of the log (default: a temporary one, deleted afterwards)"
     )
@@ -54,53 +54,60 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(options: argparse.Namespace) -> int:
-    from orchestrator.bench.cell import Cell
-    from orchestrator.bench.measure import Profile, measure
+    from orchestrator.bench.cell import BenchmarkCell
+    from orchestrator.bench.measure import PhaseProfiles, measure_cell
     from orchestrator.daemon.config import placement
     from orchestrator.daemon.loop import new_loop
-    from orchestrator.daemon.process import plain_logs, tune
+    from orchestrator.daemon.process import configure_logging, tune_process
 
-    plain_logs()
-    tune()
+    configure_logging()
+    tune_process()
     if options.pods % options.deployments:
         raise CommandError("podium bench: --pods must be a multiple of --deployments", code=2)
-    cell = CELLS[options.cell] if options.cell else Cell(options.nodes, options.pods, options.deployments)
-    given = {name: getattr(options, name) for name in ("rounds", "scenario", "seconds", "rate", "services", "share")}
-    cell = replace(cell, **{name: value for name, value in given.items() if value is not None})
+    cell = CELLS[options.cell] if options.cell else BenchmarkCell(options.nodes, options.pods, options.deployments)
+    overrides = {
+        name: getattr(options, name) for name in ("rounds", "scenario", "seconds", "rate", "services", "share")
+    }
+    cell = replace(cell, **{name: value for name, value in overrides.items() if value is not None})
     with tempfile.TemporaryDirectory(prefix="podium-bench-") as scratch:
         directory = options.data_dir or Path(scratch)
-        profile = Profile()
+        profile = PhaseProfiles()
         with asyncio.Runner(loop_factory=new_loop) as runner:
-            figures = runner.run(measure(cell, directory, profile=profile, place=placement(options.place or "")))
-    report = {"machine": machine(), "cell": vars_of(cell), "place": options.place or "", "rounds": figures}
-    print(table(report))
+            records = runner.run(measure_cell(cell, directory, profile=profile, place=placement(options.place or "")))
+    report = {
+        "machine": describe_machine(),
+        "cell": cell_to_dict(cell),
+        "place": options.place or "",
+        "rounds": records,
+    }
+    print(format_report(report))
     if options.profile:
-        print(hops(profile, options.profile))
+        print(report_cpu_profile(profile, options.profile))
     if options.json:
         options.json.parent.mkdir(parents=True, exist_ok=True)
         options.json.write_text(json.dumps(report, indent=1) + "\n")
     else:
         print(json.dumps(report))
-    return 1 if any(each["recount_errors"] for each in figures) else 0
+    return 1 if any(record["recount_errors"] for record in records) else 0
 
 
-def hops(profile: Profile, path: Path) -> str:
+def report_cpu_profile(profile: PhaseProfiles, path: Path) -> str:
     """One table per phase. Also writes the stacks of phase ``x`` to ``path.x``."""
     lines = []
-    for name, spent in profile.hops.items():
-        lines.append(f"microseconds per pod, {name}\n{spent.table(max(1, profile.pods[name]))}")
+    for name, profiler in profile.by_phase.items():
+        lines.append(f"microseconds per pod, {name}\n{profiler.format_table(max(1, profile.pods[name]))}")
         if path != Path(os.devnull):
-            spent.write(path.with_name(f"{path.name}.{name}"))
+            profiler.write_folded_stacks(path.with_name(f"{path.name}.{name}"))
     return "\n".join(lines)
 
 
-def vars_of(cell: Any) -> dict[str, Any]:
+def cell_to_dict(cell: Any) -> dict[str, Any]:
     from dataclasses import asdict
 
     return asdict(cell)
 
 
-def machine() -> dict[str, Any]:
+def describe_machine() -> dict[str, Any]:
     return {
         "cores": os.cpu_count(),
         "load_average": [round(load, 1) for load in os.getloadavg()],
@@ -110,38 +117,38 @@ def machine() -> dict[str, Any]:
     }
 
 
-def table(report: dict[str, Any]) -> str:
+def format_report(report: dict[str, Any]) -> str:
     """One table per phase, one column per round. Values that are not numbers appear only in the JSON."""
     cell = report["cell"]
     lines = [f"{cell['pods']} pods on {cell['nodes']} nodes, {cell['deployments']} Deployments"]
     for phase in dict.fromkeys(row["phase"] for row in report["rounds"]):
-        rows = [flat(row) for row in report["rounds"] if row["phase"] == phase]
+        rows = [flatten_record(row) for row in report["rounds"] if row["phase"] == phase]
         names = list(rows[0])
         width = max(map(len, names))
         lines.append(phase)
         lines += [f"  {name:<{width}}  " + "  ".join(f"{row.get(name, 0):>12,}" for row in rows) for name in names]
-        lines += by_actor(report, phase)
-        lines += [f"  fault: {fault}" for row in report["rounds"] if row["phase"] == phase for fault in row["faults"]]
+        lines += format_cost_columns(report, phase)
+        lines += [f"  fault: {error}" for row in report["rounds"] if row["phase"] == phase for error in row["faults"]]
     return "\n".join(lines)
 
 
-def by_actor(report: dict[str, Any], phase: str) -> list[str]:
+def format_cost_columns(report: dict[str, Any], phase: str) -> list[str]:
     """Two columns for the last round of a phase: CPU per component, and memory per kind of actor."""
     row = [row for row in report["rounds"] if row["phase"] == phase][-1]
-    spent = sorted(row["cpu_microseconds_per_pod_by_hop"].items(), key=lambda item: -item[1])
-    held = list((row.get("memory") or {}).get("held_mb_by_actor", {}).items())
-    lines = [f"  {'CPU by hop, µs a pod':<42}  {'memory by actor, MB' if held else ''}".rstrip()]
-    for hop, actor in zip_longest(spent, held):
-        left = f"{hop[0]:<32}{hop[1]:>10,.1f}" if hop else " " * 42
-        lines.append(f"  {left}  {f'{actor[0]:<24}{actor[1]:>10,.2f}' if actor else ''}".rstrip())
+    cpu_costs = sorted(row["cpu_microseconds_per_pod_by_hop"].items(), key=lambda item: -item[1])
+    memory_costs = list((row.get("memory") or {}).get("held_mb_by_actor", {}).items())
+    lines = [f"  {'CPU by hop, µs a pod':<42}  {'memory by actor, MB' if memory_costs else ''}".rstrip()]
+    for component, actor in zip_longest(cpu_costs, memory_costs):
+        left_column = f"{component[0]:<32}{component[1]:>10,.1f}" if component else " " * 42
+        lines.append(f"  {left_column}  {f'{actor[0]:<24}{actor[1]:>10,.2f}' if actor else ''}".rstrip())
     return lines
 
 
-def flat(row: dict[str, Any]) -> dict[str, Any]:
+def flatten_record(row: dict[str, Any]) -> dict[str, Any]:
     """The numeric fields of a record, plus the percentiles of start and API latencies."""
-    found = {name: value for name, value in row.items() if isinstance(value, int | float) and name != "round"}
+    numbers = {name: value for name, value in row.items() if isinstance(value, int | float) and name != "round"}
     starts = row.get("created_to_ready_seconds") or {}
-    found |= {f"created_to_ready_{name}": starts[name] for name in ("p50", "p99") if name in starts}
+    numbers |= {f"created_to_ready_{name}": starts[name] for name in ("p50", "p99") if name in starts}
     for verb, times in (row.get("api_seconds") or {}).items():
-        found[f"api_{verb}_p99_ms"] = round(times["p99"] * 1000, 2)
-    return found
+        numbers[f"api_{verb}_p99_ms"] = round(times["p99"] * 1000, 2)
+    return numbers

@@ -27,32 +27,35 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace) -> int:
     from orchestrator.client.errors import KubeconfigError
-    from orchestrator.client.kubeconfig import load
+    from orchestrator.client.kubeconfig import load_kubeconfig
     from orchestrator.controllers.machinery.standalone import run_controllers
 
-    classes = [_class(named) for named in options.controllers]
+    classes = [_import_controller_class(reference) for reference in options.controllers]
     try:
-        access = load(options.kubeconfig, context=options.context)
+        access = load_kubeconfig(options.kubeconfig, context=options.context)
     except KubeconfigError as error:
         raise CommandError(str(error)) from error
-    print(f"running {', '.join(one.__name__ for one in classes)} against {access.server} · Ctrl-C stops it", flush=True)
+    print(
+        f"running {', '.join(controller.__name__ for controller in classes)} against {access.server} · Ctrl-C stops it",
+        flush=True,
+    )
     with contextlib.suppress(KeyboardInterrupt):
         asyncio.run(run_controllers(*classes, access=access, lease=options.lease))
     return 0
 
 
-def _class(named: str) -> Any:
+def _import_controller_class(reference: str) -> Any:
     """Import the class of ``module:Class``. Modules in the current directory can be imported too."""
     from orchestrator.controllers.machinery.controller import Controller
 
-    module, _, name = named.partition(":")
+    module, _, name = reference.partition(":")
     if not name:
-        raise CommandError(f"expected MODULE:CLASS, found {named!r}", code=2)
+        raise CommandError(f"expected MODULE:CLASS, found {reference!r}", code=2)
     sys.path.insert(0, os.getcwd())
     try:
-        found = getattr(importlib.import_module(module), name)
+        controller = getattr(importlib.import_module(module), name)
     except (ImportError, AttributeError) as error:
-        raise CommandError(f"{named}: {error}", code=2) from error
-    if not (isinstance(found, type) and issubclass(found, Controller)):
-        raise CommandError(f"{named}: expected a subclass of orchestrator.Controller, found {found!r}", code=2)
-    return found
+        raise CommandError(f"{reference}: {error}", code=2) from error
+    if not (isinstance(controller, type) and issubclass(controller, Controller)):
+        raise CommandError(f"{reference}: expected a subclass of orchestrator.Controller, found {controller!r}", code=2)
+    return controller

@@ -13,50 +13,50 @@ import yaml
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.cli.terminal import CommandError, duration
+from orchestrator.cli.terminal import CommandError, format_duration
 from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
-from orchestrator.client.kinds import DEPLOYMENTS, Kind, kind_for
-from orchestrator.client.kubeconfig import load
+from orchestrator.client.kinds import DEPLOYMENTS, Kind, find_kind
+from orchestrator.client.kubeconfig import load_kubeconfig
 
 READY_SECONDS = 60.0
-ANSWER_SECONDS = 10.0
+RESPONSE_SECONDS = 10.0
 POLL_SECONDS = 0.02
 
 
-def show(manifest: Path, kubeconfig: Path) -> None:
+def run_demo(manifest: Path, kubeconfig: Path) -> None:
     """Print one line with the Deployments and the URLs. Raises ``CommandError`` when something does not get ready."""
     documents = [document for document in yaml.safe_load_all(manifest.read_bytes()) if document]
-    print(asyncio.run(_show(manifest, documents, kubeconfig)))
+    print(asyncio.run(_apply_and_wait(manifest, documents, kubeconfig)))
 
 
-async def _show(manifest: Path, documents: list[Object], kubeconfig: Path) -> str:
-    transport = HttpTransport(load(kubeconfig))
+async def _apply_and_wait(manifest: Path, documents: list[Object], kubeconfig: Path) -> str:
+    transport = HttpTransport(load_kubeconfig(kubeconfig))
     try:
         client = Client(transport)
         began = time.monotonic()
-        await _account(client)
+        await _wait_for_service_account(client)
         for document in documents:
             document.setdefault("metadata", {}).setdefault("namespace", "default")
-            await client.apply(_kind(document), document)
-        words = [f"applied {manifest}"]
+            await client.apply(_resolve_kind(document), document)
+        summary_parts = [f"applied {manifest}"]
         for document in documents:
             if document["kind"] == "Deployment":
-                words.append(await _ready(client, document, began))
+                summary_parts.append(await _wait_for_deployment(client, document, began))
         for document in documents:
-            words += [await _answers(port) for port in _node_ports(document)]
-        return " · ".join(words)
+            summary_parts += [await _wait_for_node_port(port) for port in _list_node_ports(document)]
+        return " · ".join(summary_parts)
     except StatusError as error:
         raise CommandError(f"{manifest}: {error}") from error
     finally:
         await transport.close()
 
 
-async def _account(client: Client) -> None:
+async def _wait_for_service_account(client: Client) -> None:
     """Wait for the ServiceAccount ``default``: pods are refused until its controller has created it."""
     from orchestrator.client.kinds import SERVICEACCOUNTS
 
-    deadline = time.monotonic() + ANSWER_SECONDS
+    deadline = time.monotonic() + RESPONSE_SECONDS
     while time.monotonic() < deadline:
         try:
             await client.get(SERVICEACCOUNTS, "default", "default")
@@ -66,45 +66,45 @@ async def _account(client: Client) -> None:
             return
 
 
-def _kind(document: Object) -> Kind:
-    kind = kind_for(document["apiVersion"], document["kind"])
+def _resolve_kind(document: Object) -> Kind:
+    kind = find_kind(document["apiVersion"], document["kind"])
     if kind is None:
         raise CommandError(f"{document['apiVersion']} {document['kind']}: unknown kind")
     return kind
 
 
-async def _ready(client: Client, document: Object, began: float) -> str:
+async def _wait_for_deployment(client: Client, document: Object, began: float) -> str:
     name, namespace = document["metadata"]["name"], document["metadata"]["namespace"]
     ready = wanted = 0
     while time.monotonic() < began + READY_SECONDS:
         live = await client.get(DEPLOYMENTS, name, namespace)
         wanted, ready = live["spec"]["replicas"], live.get("status", {}).get("readyReplicas", 0)
         if ready == wanted and live["status"].get("updatedReplicas") == wanted:
-            return f"deployment/{name} {ready}/{wanted} ready in {duration(time.monotonic() - began)}"
+            return f"deployment/{name} {ready}/{wanted} ready in {format_duration(time.monotonic() - began)}"
         await asyncio.sleep(POLL_SECONDS)
-    found = f"{ready} of {wanted} pods ready after {READY_SECONDS:.0f} s"
-    raise CommandError(f"deployment/{name}: {found}; `podium describe deployment {name}` says why")
+    progress = f"{ready} of {wanted} pods ready after {READY_SECONDS:.0f} s"
+    raise CommandError(f"deployment/{name}: {progress}; `podium describe deployment {name}` says why")
 
 
-def _node_ports(document: Object) -> list[int]:
+def _list_node_ports(document: Object) -> list[int]:
     if document["kind"] != "Service":
         return []
     return [port["nodePort"] for port in document["spec"].get("ports", ()) if "nodePort" in port]
 
 
-async def _answers(port: int) -> str:
+async def _wait_for_node_port(port: int) -> str:
     url = f"http://127.0.0.1:{port}"
-    deadline = time.monotonic() + ANSWER_SECONDS
+    deadline = time.monotonic() + RESPONSE_SECONDS
     while time.monotonic() < deadline:
-        if await asyncio.to_thread(_fetch, url) is not None:
+        if await asyncio.to_thread(_fetch_http_status, url) is not None:
             return f"{url} answers"
         await asyncio.sleep(POLL_SECONDS)
     raise CommandError(f"{url} does not answer; `podium describe service` shows its endpoints")
 
 
-def _fetch(url: str) -> Any:
+def _fetch_http_status(url: str) -> Any:
     try:
-        with urllib.request.urlopen(url, timeout=2) as answer:
-            return answer.status
+        with urllib.request.urlopen(url, timeout=2) as response:
+            return response.status
     except (urllib.error.URLError, OSError):
         return None

@@ -10,8 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from orchestrator.cli import members
-from orchestrator.cli.hints import podium
-from orchestrator.cli.terminal import CommandError, Lines, duration
+from orchestrator.cli.hints import format_podium_command
+from orchestrator.cli.terminal import CommandError, ProgressPrinter, format_duration
 from orchestrator.daemon import datadir, shutdown_order
 
 GRACE_SECONDS = 60
@@ -24,67 +24,70 @@ POLL_SECONDS = 0.02
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
-        "--data-dir", type=Path, default=datadir.default(), help="data directory of the cluster (default ~/.podium)"
+        "--data-dir",
+        type=Path,
+        default=datadir.default_data_dir(),
+        help="data directory of the cluster (default ~/.podium)",
     )
-    how = parser.add_mutually_exclusive_group()
-    how.add_argument(
+    mode_group = parser.add_mutually_exclusive_group()
+    mode_group.add_argument(
         "--shutdown",
         action="store_true",
         help="the machine shuts down: its nodes are not ready, and pods fail in the order of their priority, "
         "so that their controllers replace them",
     )
-    how.add_argument(
+    mode_group.add_argument(
         "--keep-containers",
         action="store_true",
         help="stop only the daemon; the next `podium up` adopts its containers",
     )
     parser.add_argument(
         "--grace-period",
-        type=seconds,
+        type=parse_grace_period,
         metavar="SECONDS",
         help="kill pods that still run after this time, even if theirs is longer "
         f"(default {GRACE_SECONDS}, with --shutdown as the nodes' settings say; at most {MAX_GRACE_SECONDS})",
     )
 
 
-def seconds(text: str) -> int:
+def parse_grace_period(text: str) -> int:
     if not text.isdecimal() or int(text) > MAX_GRACE_SECONDS:
         raise argparse.ArgumentTypeError(f"expected 0 to {MAX_GRACE_SECONDS}, found {text!r}")
     return int(text)
 
 
 def run(options: argparse.Namespace) -> int:
-    together = members.directories(options.data_dir)
-    if not together:
-        return stop(options, options.data_dir)
-    with ThreadPoolExecutor(len(together)) as pool:
-        return max(pool.map(lambda directory: stop(options, directory), together))
+    member_directories = members.list_member_directories(options.data_dir)
+    if not member_directories:
+        return stop_daemon(options, options.data_dir)
+    with ThreadPoolExecutor(len(member_directories)) as pool:
+        return max(pool.map(lambda directory: stop_daemon(options, directory), member_directories))
 
 
-def stop(options: argparse.Namespace, data_dir: Path) -> int:
+def stop_daemon(options: argparse.Namespace, data_dir: Path) -> int:
     record = datadir.read_record(data_dir)
-    up, reset = podium("up", options.data_dir), podium("reset", options.data_dir)
-    remains = f"pods of a killed daemon go on: `{up}` adopts them, `{reset}` ends them"
+    up, reset = format_podium_command("up", options.data_dir), format_podium_command("reset", options.data_dir)
+    orphans_hint = f"pods of a killed daemon go on: `{up}` adopts them, `{reset}` ends them"
     if record is None:
-        hint = f"; {remains}" if was_killed(data_dir) else ""
+        hint = f"; {orphans_hint}" if was_killed(data_dir) else ""
         print(f"Podium is not running in {data_dir}{hint}")
         return 0
     began = time.monotonic()
     if not record.stopping:  # A second signal would kill the pods.
         if options.shutdown:
-            shutdown_order.give(data_dir, record.pid)
+            shutdown_order.request_shutdown(data_dir, record.pid)
         os.kill(record.pid, signal.SIGTERM if options.keep_containers else signal.SIGINT)
-    usual = MAX_GRACE_SECONDS if options.shutdown else GRACE_SECONDS
-    deadline = began + (usual if options.grace_period is None else options.grace_period)
-    wait(record, data_dir, deadline, podium("down --grace-period 0", options.data_dir))
+    default_grace = MAX_GRACE_SECONDS if options.shutdown else GRACE_SECONDS
+    deadline = began + (default_grace if options.grace_period is None else options.grace_period)
+    wait_for_exit(record, data_dir, deadline, format_podium_command("down --grace-period 0", options.data_dir))
     if was_killed(data_dir):
-        raise CommandError(f"podium down: process {record.pid} crashed or was killed while it stopped; {remains}")
+        raise CommandError(f"podium down: process {record.pid} crashed or was killed while it stopped; {orphans_hint}")
     if not options.keep_containers:
         end_former_nodes(data_dir, record.nodes)
-    kept = " · its containers keep running" if options.keep_containers else ""
+    containers_note = " · its containers keep running" if options.keep_containers else ""
     print(
-        f"Podium is down after {duration(time.monotonic() - began)}{kept} · "
-        f"data in {data_dir} ({podium('reset', options.data_dir)} deletes it)"
+        f"Podium is down after {format_duration(time.monotonic() - began)}{containers_note} · "
+        f"data in {data_dir} ({format_podium_command('reset', options.data_dir)} deletes it)"
     )
     return 0
 
@@ -95,11 +98,11 @@ def end_former_nodes(data_dir: Path, nodes: int) -> None:
         return
     import asyncio
 
-    from orchestrator.composition.remains import end_pods
+    from orchestrator.composition.remains import remove_orphaned_pods
     from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
     try:
-        asyncio.run(end_pods(data_dir.expanduser().absolute()))
+        asyncio.run(remove_orphaned_pods(data_dir.expanduser().absolute()))
     except RuntimeFailure as failure:
         raise CommandError(f"podium down: pods of former nodes may still run: {failure.message}") from failure
 
@@ -109,26 +112,25 @@ def was_killed(data_dir: Path) -> bool:
     return datadir.read_record(data_dir) is None and datadir.record_path(data_dir).exists()
 
 
-def wait(record: datadir.DaemonRecord, data_dir: Path, deadline: float, kill: str) -> None:
-    """Wait until the daemon has ended, and print its progress. At ``deadline`` it is told to kill the pods.
+def wait_for_exit(record: datadir.DaemonRecord, data_dir: Path, deadline: float, kill_command: str) -> None:
+    """Wait until the daemon has ended, and print its progress. At ``deadline`` the daemon is told to kill the pods.
 
-    ``kill`` is the command that does so earlier.
-
-    Raises ``CommandError`` if it makes no progress after that.
+    ``kill_command`` is the command that does so earlier. Raises ``CommandError`` if the daemon makes no progress after
+    that.
     """
-    lines = Lines(f"{kill} kills them")
-    progress, changed, hurried = "", deadline, False
-    while record.alive():
+    printer = ProgressPrinter(f"{kill_command} kills them")
+    progress, last_progress_at, kill_requested = "", deadline, False
+    while record.is_alive():
         now = time.monotonic()
         current = datadir.read_record(data_dir)
         if current is not None and current.stopping != progress:
-            progress, changed = current.stopping, max(now, deadline)
+            progress, last_progress_at = current.stopping, max(now, deadline)
         if progress != datadir.STOPPING:
-            lines.tell(progress)
-        if now > deadline and not hurried and progress:
-            hurried = True
+            printer.report(progress)
+        if now > deadline and not kill_requested and progress:
+            kill_requested = True
             os.kill(record.pid, signal.SIGINT)
-        if now > changed + SILENT_SECONDS:
+        if now > last_progress_at + SILENT_SECONDS:
             raise CommandError(
                 f"podium down: process {record.pid} does not stop ({progress or 'no progress'}); "
                 f"`kill -9 {record.pid}` loses no data"

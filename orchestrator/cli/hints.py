@@ -8,13 +8,13 @@ from shlex import quote
 from orchestrator.daemon import datadir
 
 
-def podium(words: str, data_dir: Path) -> str:
-    """The ``podium`` command with ``words`` for the cluster in ``data_dir``."""
-    default = datadir.default().expanduser().absolute()
-    place = data_dir.expanduser().absolute()
-    return f"podium {words}" if place == default else f"podium {words} --data-dir {quote(str(place))}"
+def format_podium_command(arguments: str, data_dir: Path) -> str:
+    """Format the ``podium`` command with ``arguments`` for the cluster in ``data_dir``."""
+    default = datadir.default_data_dir().expanduser().absolute()
+    directory = data_dir.expanduser().absolute()
+    return f"podium {arguments}" if directory == default else f"podium {arguments} --data-dir {quote(str(directory))}"
 
 
-def select(kubeconfig: Path) -> str:
-    """The command after which kubectl and ``podium`` talk to the cluster of a kubeconfig."""
+def format_kubeconfig_export(kubeconfig: Path) -> str:
+    """The command after which kubectl and ``format_podium_command`` talk to the cluster of a kubeconfig."""
     return f"export KUBECONFIG={quote(str(kubeconfig))}"

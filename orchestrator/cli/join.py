@@ -15,11 +15,11 @@ from urllib.parse import urlsplit
 
 import msgspec
 
-from orchestrator.cli.background import launch
-from orchestrator.cli.hints import podium
+from orchestrator.cli.background import launch_daemon
+from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.terminal import CommandError
-from orchestrator.cli.token import token
-from orchestrator.client.joining import HASH
+from orchestrator.cli.token import parse_token
+from orchestrator.client.joining import CA_HASH_PATTERN
 from orchestrator.daemon import datadir
 from orchestrator.daemon.config import DEFAULT_PORT, RUNTIMES, ClusterConfig, document, load
 from orchestrator.daemon.errors import ConfigError
@@ -27,35 +27,35 @@ from orchestrator.daemon.errors import ConfigError
 if TYPE_CHECKING:
     from orchestrator.joining.record import Membership
 
-NAME = re.compile(r"[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?")
-EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
+NODE_NAME_PATTERN = re.compile(r"[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?")
+TAINT_EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "server",
         nargs="?",
-        type=servers,
+        type=parse_servers,
         help="https://HOST:PORT, or those of several members with commas between them; not needed to start again",
     )
-    parser.add_argument("--token", type=token, help="from `podium token create` on the server")
-    parser.add_argument("--ca-hash", "--discovery-token-ca-cert-hash", type=ca_hash, metavar="sha256:HEX")
+    parser.add_argument("--token", type=parse_token, help="from `podium token create` on the server")
+    parser.add_argument("--ca-hash", "--discovery-token-ca-cert-hash", type=parse_ca_hash, metavar="sha256:HEX")
     parser.add_argument("--detach", "-d", action="store_true", help="run in the background")
     parser.add_argument("--runtime", choices=RUNTIMES, help="what runs containers (default auto)")
-    parser.add_argument("--node-name", type=node_name, metavar="NAME", help="default: the host name")
+    parser.add_argument("--node-name", type=parse_node_name, metavar="NAME", help="default: the host name")
     parser.add_argument("--node-ip", metavar="ADDRESS", help="default: the address from which it reaches the server")
-    parser.add_argument("--labels", type=labels, default={}, metavar="KEY=VALUE,...")
-    parser.add_argument("--taints", type=taints, default=[], metavar="KEY=VALUE:EFFECT,...")
+    parser.add_argument("--labels", type=parse_labels, default={}, metavar="KEY=VALUE,...")
+    parser.add_argument("--taints", type=parse_taints, default=[], metavar="KEY=VALUE:EFFECT,...")
     parser.add_argument("--config", type=Path, help="a YAML file of settings, as for `podium up`")
-    parser.add_argument("--data-dir", type=Path, default=datadir.default(), help="default ~/.podium")
+    parser.add_argument("--data-dir", type=Path, default=datadir.default_data_dir(), help="default ~/.podium")
 
 
-def servers(text: str) -> list[str]:
+def parse_servers(text: str) -> list[str]:
     """Parses a comma-separated list of servers. Keeps their order and drops duplicates."""
-    return list(dict.fromkeys(server(one.strip()) for one in text.split(",")))
+    return list(dict.fromkeys(parse_server_url(url.strip()) for url in text.split(",")))
 
 
-def server(text: str) -> str:
+def parse_server_url(text: str) -> str:
     try:
         parts = urlsplit(text if "://" in text else f"https://{text}")
         port = parts.port or DEFAULT_PORT
@@ -67,90 +67,98 @@ def server(text: str) -> str:
     return f"https://{host}:{port}"
 
 
-def ca_hash(text: str) -> str:
-    if HASH.fullmatch(text) is None:
+def parse_ca_hash(text: str) -> str:
+    if CA_HASH_PATTERN.fullmatch(text) is None:
         raise argparse.ArgumentTypeError("expected sha256: and 64 hexadecimal digits, as `podium token create` prints")
     return text
 
 
-def node_name(text: str) -> str:
-    if NAME.fullmatch(text) is None:
+def parse_node_name(text: str) -> str:
+    if NODE_NAME_PATTERN.fullmatch(text) is None:
         raise argparse.ArgumentTypeError(f"expected lower-case letters, digits, '-' and '.', found {text!r}")
     return text
 
 
-def labels(text: str) -> dict[str, str]:
+def parse_labels(text: str) -> dict[str, str]:
     pairs = [item.partition("=") for item in text.split(",") if item]
     if not all(key and equals for key, equals, _ in pairs):
         raise argparse.ArgumentTypeError(f"expected KEY=VALUE,..., found {text!r}")
     return {key: value for key, _, value in pairs}
 
 
-def taints(text: str) -> list[dict[str, str]]:
-    found = []
+def parse_taints(text: str) -> list[dict[str, str]]:
+    parsed = []
     for item in filter(None, text.split(",")):
         pair, _, effect = item.rpartition(":")
         key, _, value = pair.partition("=")
-        if not key or effect not in EFFECTS:
+        if not key or effect not in TAINT_EFFECTS:
             raise argparse.ArgumentTypeError(
-                f"expected KEY=VALUE:EFFECT with one of {', '.join(EFFECTS)}, found {item!r}"
+                f"expected KEY=VALUE:EFFECT with one of {', '.join(TAINT_EFFECTS)}, found {item!r}"
             )
-        found.append({"key": key, "effect": effect, **({"value": value} if value else {})})
-    return found
+        parsed.append({"key": key, "effect": effect, **({"value": value} if value else {})})
+    return parsed
 
 
 def run(options: argparse.Namespace) -> int:
     from orchestrator.joining import record
     from orchestrator.joining.errors import JoinError
-    from orchestrator.joining.process import joined
-    from orchestrator.joining.process import run as run_node
+    from orchestrator.joining.process import joined_message
+    from orchestrator.joining.process import run_joined_node as run_node
 
     data_dir: Path = options.data_dir.expanduser().absolute()
     running = datadir.read_record(data_dir)
     if running is not None:
-        stop = podium("down", data_dir)
-        raise CommandError(f"podium join: Podium runs in {data_dir} · {running.url}; `{stop}` stops it")
+        stop_command = format_podium_command("down", data_dir)
+        raise CommandError(f"podium join: Podium runs in {data_dir} · {running.url}; `{stop_command}` stops it")
     if (data_dir / "store").exists():
         raise CommandError(f"podium join: {data_dir} has a cluster of its own; choose another with --data-dir")
-    held = record.read(data_dir)
+    stored_membership = record.read_membership(data_dir)
     try:
-        if held is None or options.token:
-            began_anew(options, data_dir)
+        if stored_membership is None or options.token:
+            join_with_token(options, data_dir)
         elif options.server or options.config:
-            held = moved(held, options.server, data_dir) if options.server else held
-            record.write(data_dir, reconfigured(held, options, data_dir) if options.config else held)
+            stored_membership = (
+                replace_server_urls(stored_membership, options.server, data_dir)
+                if options.server
+                else stored_membership
+            )
+            record.write_membership(
+                data_dir,
+                reload_node_settings(stored_membership, options, data_dir) if options.config else stored_membership,
+            )
     except JoinError as error:
         raise CommandError(f"podium join: {error}") from error
     if not options.detach:
         return run_node(data_dir)
     began = time.monotonic()
-    made = launch("podium join", data_dir, ["orchestrator.joining", "--data-dir", str(data_dir)])
-    membership = record.read(data_dir)
+    daemon = launch_daemon("podium join", data_dir, ["orchestrator.joining", "--data-dir", str(data_dir)])
+    membership = record.read_membership(data_dir)
     assert membership is not None, "it has just started"
-    print(joined(made, membership.name, time.monotonic() - began))
+    print(joined_message(daemon, membership.name, time.monotonic() - began))
     return 0
 
 
-def moved(held: Membership, urls: Sequence[str], data_dir: Path) -> Membership:
+def replace_server_urls(membership: Membership, urls: Sequence[str], data_dir: Path) -> Membership:
     """The node's join state with ``urls`` as its API servers. Raises ``JoinError`` if it knew none of them."""
     from orchestrator.joining.errors import JoinError
 
-    if not {held.url, *held.others}.intersection(urls):
+    if not {membership.url, *membership.others}.intersection(urls):
         raise JoinError(
-            f"{data_dir} belongs to a node of {held.url}; `{podium('reset', data_dir)}` makes it forget that"
+            f"{data_dir} belongs to a node of {membership.url}; "
+            f"`{format_podium_command('reset', data_dir)}` makes it forget that"
         )
-    return msgspec.structs.replace(held, url=urls[0], others=tuple(urls[1:]))
+    return msgspec.structs.replace(membership, url=urls[0], others=tuple(urls[1:]))
 
 
-def reconfigured(held: Membership, options: argparse.Namespace, data_dir: Path) -> Membership:
+def reload_node_settings(membership: Membership, options: argparse.Namespace, data_dir: Path) -> Membership:
     """The node's join state with its settings read again. The runtime is kept: it holds the node's containers."""
-    kept = {"runtime": held.settings.get("runtime", "auto")}
-    return msgspec.structs.replace(held, settings=document(configured(options, data_dir)) | kept)
+    runtime_setting = {"runtime": membership.settings.get("runtime", "auto")}
+    return msgspec.structs.replace(membership, settings=document(load_node_config(options, data_dir)) | runtime_setting)
 
 
-def began_anew(options: argparse.Namespace, data_dir: Path) -> None:
+def join_with_token(options: argparse.Namespace, data_dir: Path) -> None:
     """Join with a token. Raises ``JoinError``."""
-    from orchestrator.joining.bootstrap import join
+    from orchestrator.joining.bootstrap import join_cluster
     from orchestrator.joining.discovery import discover_first
 
     if not (options.server and options.token and options.ca_hash):
@@ -160,17 +168,17 @@ def began_anew(options: argparse.Namespace, data_dir: Path) -> None:
             code=2,
         )
     url, cluster = discover_first(options.server, options.ca_hash)
-    membership = described(options, data_dir, url, cluster)
+    membership = build_membership(options, data_dir, url, cluster)
     try:
         data_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
     except OSError as error:
         raise CommandError(
             f"podium join: cannot use {data_dir}: {error.strerror}; choose another with --data-dir"
         ) from error
-    asyncio.run(join(data_dir, membership, options.token))
+    asyncio.run(join_cluster(data_dir, membership, options.token))
 
 
-def configured(options: argparse.Namespace, data_dir: Path) -> ClusterConfig:
+def load_node_config(options: argparse.Namespace, data_dir: Path) -> ClusterConfig:
     config = ClusterConfig(data_dir=data_dir)
     try:
         if options.config:
@@ -182,34 +190,34 @@ def configured(options: argparse.Namespace, data_dir: Path) -> ClusterConfig:
     return config
 
 
-def described(options: argparse.Namespace, data_dir: Path, url: str, cluster: Any) -> Membership:
-    from orchestrator.composition.node_settings import node_settings
+def build_membership(options: argparse.Namespace, data_dir: Path, url: str, cluster: Any) -> Membership:
+    from orchestrator.composition.node_settings import load_node_settings
     from orchestrator.joining.record import Membership
-    from orchestrator.kubelet.node import merged_taints
+    from orchestrator.kubelet.node import merge_taints
 
-    config = configured(options, data_dir)
+    config = load_node_config(options, data_dir)
     name = options.node_name or socket.gethostname().lower()
-    if NAME.fullmatch(name) is None:
+    if NODE_NAME_PATTERN.fullmatch(name) is None:
         raise CommandError(f"podium join: the host name {name!r} cannot name a node: choose one with --node-name", 2)
-    own, there = reached(url)
+    local_address, server_address = resolve_route_addresses(url)
     return Membership(
         url=url,
-        others=tuple(one for one in options.server if one != url),
+        others=tuple(other_url for other_url in options.server if other_url != url),
         cluster=cluster,
         name=name,
-        address=options.node_ip or own,
-        server_address=there,
+        address=options.node_ip or local_address,
+        server_address=server_address,
         labels=options.labels,
-        taints=merged_taints(node_settings(config, name).taints, options.taints),
+        taints=merge_taints(load_node_settings(config, name).taints, options.taints),
         settings=document(config),
     )
 
 
-def reached(url: str) -> tuple[str, str]:
+def resolve_route_addresses(url: str) -> tuple[str, str]:
     """The local address that this machine uses to reach the server, and the server's address. Sends no packet."""
     parts = urlsplit(url)
     assert parts.hostname
-    [(family, _, _, _, where), *_] = socket.getaddrinfo(parts.hostname, parts.port, type=socket.SOCK_DGRAM)
+    [(family, _, _, _, socket_address), *_] = socket.getaddrinfo(parts.hostname, parts.port, type=socket.SOCK_DGRAM)
     with socket.socket(family, socket.SOCK_DGRAM) as probe:
-        probe.connect(where)
-        return str(probe.getsockname()[0]), str(where[0])
+        probe.connect(socket_address)
+        return str(probe.getsockname()[0]), str(socket_address[0])

@@ -4,44 +4,44 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.client.joining import JOINING
+from orchestrator.client.joining import JOINING_GROUP
 
 Object = dict[str, Any]
 RBAC = "rbac.authorization.k8s.io"
-PATH = f"/apis/{RBAC}/v1"
-REQUESTS = "system:certificates.k8s.io:certificatesigningrequests"
-NODES = "system:nodes"
-READ = ["get", "list", "watch"]
-NETWORK = (
+RBAC_PATH = f"/apis/{RBAC}/v1"
+CSR_ROLE_PREFIX = "system:certificates.k8s.io:certificatesigningrequests"
+NODES_GROUP = "system:nodes"
+READ_VERBS = ["get", "list", "watch"]
+NETWORK_RESOURCES = (
     ("", ["services", "nodes", "namespaces", "pods"]),
     ("discovery.k8s.io", ["endpointslices"]),
     ("networking.k8s.io", ["networkpolicies"]),
 )
 """The resources that a node watches for its network: to proxy Services, route to nodes and enforce NetworkPolicies."""
 BINDINGS = (
-    ("podium:joining-nodes", "system:node-bootstrapper", JOINING),
-    ("podium:joining-nodes-approved", f"{REQUESTS}:nodeclient", JOINING),
-    ("podium:joining-nodes-names", "podium:node-names", JOINING),
-    ("podium:node-certificates-renewed", f"{REQUESTS}:selfnodeclient", NODES),
-    ("podium:node-network", "podium:node-network", NODES),
+    ("podium:joining-nodes", "system:node-bootstrapper", JOINING_GROUP),
+    ("podium:joining-nodes-approved", f"{CSR_ROLE_PREFIX}:nodeclient", JOINING_GROUP),
+    ("podium:joining-nodes-names", "podium:node-names", JOINING_GROUP),
+    ("podium:node-certificates-renewed", f"{CSR_ROLE_PREFIX}:selfnodeclient", NODES_GROUP),
+    ("podium:node-network", "podium:node-network", NODES_GROUP),
 )
 """Name, role and group of each binding."""
 
 
-def needed_objects() -> list[tuple[str, Object]]:
+def build_joining_rbac_objects() -> list[tuple[str, Object]]:
     """The RBAC objects that joining nodes need, each with the API path at which it is created."""
-    network = [{"apiGroups": [group], "resources": kinds, "verbs": READ} for group, kinds in NETWORK]
+    network = [{"apiGroups": [group], "resources": kinds, "verbs": READ_VERBS} for group, kinds in NETWORK_RESOURCES]
     names = [{"apiGroups": [""], "resources": ["nodes"], "verbs": ["get"]}]
-    made = _role("podium:node-names", names), _role("podium:node-network", network)
-    roles = [(f"{PATH}/clusterroles", role) for role in made]
-    return [*roles, *((f"{PATH}/clusterrolebindings", _binding(*one)) for one in BINDINGS)]
+    cluster_roles = _build_cluster_role("podium:node-names", names), _build_cluster_role("podium:node-network", network)
+    roles = [(f"{RBAC_PATH}/clusterroles", role) for role in cluster_roles]
+    return [*roles, *((f"{RBAC_PATH}/clusterrolebindings", _build_role_binding(*binding)) for binding in BINDINGS)]
 
 
-def _role(name: str, rules: list[Object]) -> Object:
+def _build_cluster_role(name: str, rules: list[Object]) -> Object:
     return {"apiVersion": f"{RBAC}/v1", "kind": "ClusterRole", "metadata": {"name": name}, "rules": rules}
 
 
-def _binding(name: str, role: str, group: str) -> Object:
+def _build_role_binding(name: str, role: str, group: str) -> Object:
     return {
         "apiVersion": f"{RBAC}/v1",
         "kind": "ClusterRoleBinding",

@@ -11,40 +11,41 @@ from typing import Any
 FILE = "options.json"
 OPTIONS = ("nodes", "runtime", "listen", "tls_san", "store", "place", "config")
 
-Given = dict[str, Any]
+StartOptions = dict[str, Any]
 """The values of ``OPTIONS`` that were on a command line."""
 
 
-def given(options: argparse.Namespace) -> Given:
-    found = {name: value for name in OPTIONS if (value := getattr(options, name)) is not None}
-    return found | {"config": str(options.config.absolute())} if options.config else found
+def extract_start_options(options: argparse.Namespace) -> StartOptions:
+    values = {name: value for name in OPTIONS if (value := getattr(options, name)) is not None}
+    return values | {"config": str(options.config.absolute())} if options.config else values
 
 
-def write(data_dir: Path, options: Given) -> None:
+def save_start_options(data_dir: Path, options: StartOptions) -> None:
     draft = (data_dir / FILE).with_suffix(".tmp")
     draft.write_text(json.dumps(options))
     draft.replace(data_dir / FILE)
 
 
-def read(data_dir: Path) -> Given:
-    """Empty for a new cluster, and for one that an earlier release has started."""
+def load_start_options(data_dir: Path) -> StartOptions:
+    """Load the options of the last start. They are empty for a new cluster, and for a cluster that an earlier release
+    has started."""
     try:
-        found = json.loads((data_dir / FILE).read_bytes())
+        stored = json.loads((data_dir / FILE).read_bytes())
     except (OSError, ValueError):
         return {}
-    return {name: found[name] for name in OPTIONS if name in found} if isinstance(found, dict) else {}
+    return {name: stored[name] for name in OPTIONS if name in stored} if isinstance(stored, dict) else {}
 
 
-def repeated(options: argparse.Namespace, last: Given, data_dir: Path) -> argparse.Namespace:
+def apply_last_options(options: argparse.Namespace, last: StartOptions, data_dir: Path) -> argparse.Namespace:
     paths = {"data_dir": data_dir, "config": Path(last["config"]) if "config" in last else None}
     return argparse.Namespace(**vars(options) | last | paths)
 
 
-def command_line(options: Given) -> str:
-    words = [
-        word
+def format_command_line(options: StartOptions) -> str:
+    arguments = [
+        argument
         for name, value in options.items()
-        for one in (value if isinstance(value, list) else [value])
-        for word in (f"--{name.replace('_', '-')}", str(one))
+        for item in (value if isinstance(value, list) else [value])
+        for argument in (f"--{name.replace('_', '-')}", str(item))
     ]
-    return shlex.join(words)
+    return shlex.join(arguments)

@@ -9,14 +9,14 @@ import sys
 from collections.abc import Sequence
 
 from orchestrator.cli.commands import COMMANDS, VERBS, Command
-from orchestrator.cli.terminal import CommandError, fail
+from orchestrator.cli.terminal import CommandError, print_error
 
 
-def table() -> dict[str, Command]:
+def index_commands() -> dict[str, Command]:
     return {command.name: command for command in (*COMMANDS, *VERBS)}
 
 
-def usage(commands: dict[str, Command]) -> str:
+def format_usage(commands: dict[str, Command]) -> str:
     lines = ["usage: podium COMMAND [options]      (podium COMMAND --help lists the options)"]
     for group in dict.fromkeys(command.group for command in commands.values()):
         lines.append(f"\n{group}:")
@@ -24,42 +24,42 @@ def usage(commands: dict[str, Command]) -> str:
     return "\n".join(lines)
 
 
-def parsed(parser: argparse.ArgumentParser, words: list[str]) -> argparse.Namespace:
+def parse_arguments(parser: argparse.ArgumentParser, argv: list[str]) -> argparse.Namespace:
     """Parse options and positional arguments in any order. Arguments after ``--`` go to ``options.after`` unparsed."""
-    end = words.index("--") if "--" in words else len(words)
+    end = argv.index("--") if "--" in argv else len(argv)
     try:
-        options = parser.parse_intermixed_args(words[:end])
+        options = parser.parse_intermixed_args(argv[:end])
     except TypeError:  # ``parse_intermixed_args`` does not support subcommands.
-        options = parser.parse_args(words[:end])
-    options.after = words[end + 1 :]
+        options = parser.parse_args(argv[:end])
+    options.after = argv[end + 1 :]
     return options
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run one command and return its exit code: 0 success, 1 failure, 2 invalid arguments, 130 interrupted."""
-    name, *words = (sys.argv[1:] if arguments is None else arguments) or ["help"]
+    name, *argv = (sys.argv[1:] if arguments is None else arguments) or ["help"]
     try:
-        code = _run(name, words)
-        _flush()
+        code = _run_command(name, argv)
+        _flush_stdout()
     except CommandError as error:
-        return fail(str(error), code=error.exit_code)
+        return print_error(str(error), code=error.exit_code)
     except KeyboardInterrupt:
         return 130
     except OSError as error:
         with contextlib.suppress(OSError):
-            _flush()
+            _flush_stdout()
         if isinstance(error, BrokenPipeError):
             return 0
-        return fail(f"podium {name}: {error.strerror or error}{f': {error.filename}' if error.filename else ''}")
-    except _path_error() as error:
-        return fail(str(error), code=2)
+        return print_error(f"podium {name}: {error.strerror or error}{f': {error.filename}' if error.filename else ''}")
+    except _import_path_error() as error:
+        return print_error(str(error), code=2)
     return code
 
 
-def _run(name: str, words: list[str]) -> int:
-    commands = table()
+def _run_command(name: str, argv: list[str]) -> int:
+    commands = index_commands()
     if name in ("-h", "--help", "help"):
-        print(usage(commands))
+        print(format_usage(commands))
         return 0
     command = commands.get(name)
     if command is None:
@@ -67,13 +67,13 @@ def _run(name: str, words: list[str]) -> int:
     module = importlib.import_module(f"orchestrator.cli.{command.module}")
     parser = argparse.ArgumentParser(prog=f"podium {name}", description=command.help, allow_abbrev=False)
     module.arguments(parser)
-    options = parsed(parser, words)
+    options = parse_arguments(parser, argv)
     options.command = name
     code: int = module.run(options)
     return code
 
 
-def _flush() -> None:
+def _flush_stdout() -> None:
     """Write buffered output. If that fails, discard it: Python would report the error again when it exits."""
     try:
         if sys.stdout is not None and not sys.stdout.closed:
@@ -85,7 +85,7 @@ def _flush() -> None:
             raise
 
 
-def _path_error() -> type[ValueError]:
+def _import_path_error() -> type[ValueError]:
     """The exception class for invalid JSONPath templates. Importing it costs 5 ms, so that waits for an error."""
     from orchestrator.apimachinery.jsonpath import PathError
 

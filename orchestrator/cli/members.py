@@ -12,25 +12,25 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
-from orchestrator.cli.background import detach
+from orchestrator.cli.background import start_detached_daemon
 from orchestrator.cli.terminal import CommandError
-from orchestrator.client.kubeconfig import SERVERS
+from orchestrator.client.kubeconfig import SERVERS_EXTENSION
 from orchestrator.daemon import datadir
 from orchestrator.daemon.config import ClusterConfig
 from orchestrator.daemon.ports import free_ports
 
-FOUNDERS = "members.json"
-JOIN = "join.json"
+FOUNDERS_FILE = "members.json"
+JOIN_FILE = "join.json"
 MAX_MEMBERS = 7
 """The maximum number of members. More voters make every write slower; seven survive the loss of three."""
 
 
-def directories(data_dir: Path) -> list[Path]:
+def list_member_directories(data_dir: Path) -> list[Path]:
     """The directories of the members, in order; none for a cluster of one member."""
     return sorted(data_dir.glob("member-*"), key=lambda path: int(path.name.removeprefix("member-")))
 
 
-def plan(config: ClusterConfig, count: int) -> list[ClusterConfig]:
+def build_member_configs(config: ClusterConfig, count: int) -> list[ClusterConfig]:
     """The configuration of each member. Raises ``CommandError`` if the directory has a cluster of another size."""
     assert config.data_dir is not None
     assert config.listen is not None
@@ -38,91 +38,100 @@ def plan(config: ClusterConfig, count: int) -> list[ClusterConfig]:
         raise CommandError(f"podium up: expected 2 to {MAX_MEMBERS} members (3 or 5 are best), found {count}", code=2)
     if (config.data_dir / "store").exists():
         raise CommandError(f"podium up: {config.data_dir} holds a cluster of one member: choose another --data-dir")
-    members = _members(config.data_dir, count)
+    members = _load_or_create_founders(config.data_dir, count)
     host, port = config.listen
-    added = [directory for directory in directories(config.data_dir) if (directory / JOIN).exists()]
-    used = {int(address.rpartition(":")[2]) for address in members.values()}
-    ports = iter(free_ports(count + len(added), host, used))
-    founded = [
+    added = [directory for directory in list_member_directories(config.data_dir) if (directory / JOIN_FILE).exists()]
+    used_ports = {int(address.rpartition(":")[2]) for address in members.values()}
+    ports = iter(free_ports(count + len(added), host, used_ports))
+    founder_configs = [
         replace(
             config,
             data_dir=config.data_dir / f"member-{number}",
             listen=(host, port + number - 1 if port else next(ports)),
-            nodes=_share(config.nodes, number, count),
+            nodes=_count_member_nodes(config.nodes, number, count),
             member=number,
             members=members,
         )
         for number in sorted(members)
     ]
-    return founded + [joining(replace(config, listen=(host, next(ports)), nodes=0), one) for one in added]
+    return founder_configs + [
+        load_joining_config(replace(config, listen=(host, next(ports)), nodes=0), member_directory)
+        for member_directory in added
+    ]
 
 
-def _share(nodes: int, number: int, count: int) -> int:
+def _count_member_nodes(nodes: int, number: int, count: int) -> int:
     """How many of ``nodes`` member ``number`` runs."""
     return nodes // count + (number <= nodes % count)
 
 
-def _members(data_dir: Path, count: int) -> dict[int, str]:
-    path = data_dir / FOUNDERS
+def _load_or_create_founders(data_dir: Path, count: int) -> dict[int, str]:
+    path = data_dir / FOUNDERS_FILE
     if path.exists():
-        found = {int(number): address for number, address in json.loads(path.read_text()).items()}
-        if len(found) != count:
-            raise CommandError(f"podium up: {len(found)} members founded this group, {count} were asked for", code=2)
-        return found
+        stored = {int(number): address for number, address in json.loads(path.read_text()).items()}
+        if len(stored) != count:
+            raise CommandError(f"podium up: {len(stored)} members founded this group, {count} were asked for", code=2)
+        return stored
     data_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
     members = {number: f"tcp://127.0.0.1:{port}" for number, port in enumerate(free_ports(count), 1)}
     path.write_text(json.dumps(members))
     return members
 
 
-def prepare(data_dir: Path, number: int, address: str, now: float) -> Path:
+def create_member_directory(data_dir: Path, number: int, address: str, now: float) -> Path:
     """Create the directory of a new control plane member, with its keys and the addresses of all members."""
-    from orchestrator.composition.pki import share
+    from orchestrator.composition.pki import copy_shared_keys
 
-    members = {int(other): place for other, place in json.loads((data_dir / FOUNDERS).read_text()).items()}
-    for other in directories(data_dir):
-        if (other / JOIN).exists():
-            members |= {int(one): place for one, place in json.loads((other / JOIN).read_text())["members"].items()}
+    members = {
+        int(other): member_address
+        for other, member_address in json.loads((data_dir / FOUNDERS_FILE).read_text()).items()
+    }
+    for other in list_member_directories(data_dir):
+        if (other / JOIN_FILE).exists():
+            members |= {
+                int(member_number): member_address
+                for member_number, member_address in json.loads((other / JOIN_FILE).read_text())["members"].items()
+            }
     members[number] = address
     directory = data_dir / f"member-{number}"
-    share(data_dir, directory, now)
-    (directory / JOIN).write_text(json.dumps({"member": number, "members": members}))
+    copy_shared_keys(data_dir, directory, now)
+    (directory / JOIN_FILE).write_text(json.dumps({"member": number, "members": members}))
     return directory
 
 
-def joining(config: ClusterConfig, directory: Path) -> ClusterConfig:
+def load_joining_config(config: ClusterConfig, directory: Path) -> ClusterConfig:
     """The configuration of the member in ``directory``. Raises ``CommandError``."""
     try:
-        found = json.loads((directory / JOIN).read_text())
+        join_state = json.loads((directory / JOIN_FILE).read_text())
     except (OSError, ValueError) as error:
         raise CommandError(
             f"podium up: {directory} is not the directory of a member that was added ({error}): "
             "podium store member add makes one",
             code=2,
         ) from error
-    members = {int(number): address for number, address in found["members"].items()}
-    return replace(config, data_dir=directory.absolute(), member=found["member"], members=members, joins=True)
+    members = {int(number): address for number, address in join_state["members"].items()}
+    return replace(config, data_dir=directory.absolute(), member=join_state["member"], members=members, joins=True)
 
 
-def detach_all(configs: list[ClusterConfig], data_dir: Path) -> list[datadir.DaemonRecord]:
+def start_all_members(configs: list[ClusterConfig], data_dir: Path) -> list[datadir.DaemonRecord]:
     """Start all members that do not run, at the same time: none of them serves requests before a majority runs."""
-    from orchestrator.composition.pki import share
+    from orchestrator.composition.pki import copy_shared_keys
 
     for config in configs:
         assert config.data_dir is not None
-        share(data_dir, config.data_dir, time.time())
+        copy_shared_keys(data_dir, config.data_dir, time.time())
 
-    def start(config: ClusterConfig) -> datadir.DaemonRecord:
+    def start_member(config: ClusterConfig) -> datadir.DaemonRecord:
         assert config.data_dir is not None
-        return datadir.read_record(config.data_dir) or detach(config)
+        return datadir.read_record(config.data_dir) or start_detached_daemon(config)
 
     with ThreadPoolExecutor(len(configs)) as pool:
-        records = list(pool.map(start, configs))
+        records = list(pool.map(start_member, configs))
     assert configs[0].data_dir is not None
     kubeconfig = data_dir / "kubeconfig"
     kubeconfig.touch(mode=0o600)
     document = json.loads((configs[0].data_dir / "kubeconfig").read_text())
-    servers = {"name": SERVERS, "extension": [record.url for record in records]}
+    servers = {"name": SERVERS_EXTENSION, "extension": [record.url for record in records]}
     document["clusters"][0]["cluster"]["extensions"] = [servers]
     kubeconfig.write_text(json.dumps(document, indent=2) + "\n")
     return records

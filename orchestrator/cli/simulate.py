@@ -23,9 +23,9 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 def run(options: argparse.Namespace) -> int:
     if not 1 <= options.seeds <= MAX_SEEDS or options.first < 0:
         raise CommandError(f"expected 1 to {MAX_SEEDS} seeds from 0 on, found {options.seeds} from {options.first} on")
-    from orchestrator.testing.swarm.exploring import Tally, explore, print_scenario
+    from orchestrator.testing.swarm.exploring import SeedTally, explore_seeds, print_scenario
 
     for seed in range(options.first, options.first + options.seeds) if options.tell else ():
         print_scenario(seed)
     replay = "podium simulate --first {seed} --seeds 1 --tell"
-    return explore(options.first, options.seeds, Tally(), replay=replay, jobs=options.jobs)
+    return explore_seeds(options.first, options.seeds, SeedTally(), replay=replay, jobs=options.jobs)

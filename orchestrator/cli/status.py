@@ -6,17 +6,20 @@ import argparse
 import shutil
 from pathlib import Path
 
-from orchestrator.cli.hints import podium
-from orchestrator.cli.status_view import render
+from orchestrator.cli.hints import format_podium_command
+from orchestrator.cli.status_view import render_status
 from orchestrator.cli.terminal import CommandError
 from orchestrator.daemon import datadir
 
-PATH = "/podium/v1/status"
+STATUS_PATH = "/podium/v1/status"
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
-        "--data-dir", type=Path, default=datadir.default(), help="data directory of the cluster (default ~/.podium)"
+        "--data-dir",
+        type=Path,
+        default=datadir.default_data_dir(),
+        help="data directory of the cluster (default ~/.podium)",
     )
     parser.add_argument("--kubeconfig", metavar="FILE", help="show the Podium cluster of this kubeconfig instead")
     parser.add_argument("-o", "--output", choices=("json",), default="")
@@ -26,25 +29,25 @@ def run(options: argparse.Namespace) -> int:
     if not options.kubeconfig:
         running = datadir.read_record(options.data_dir)
         if running is None:
-            start = podium("up", options.data_dir)
+            start = format_podium_command("up", options.data_dir)
             raise CommandError(f"Podium is not running in {options.data_dir}; `{start}` starts it")
         if (options.data_dir / "joined").exists():
-            from orchestrator.cli.joined_status import show
-            from orchestrator.joining.record import read
+            from orchestrator.cli.joined_status import print_node_status
+            from orchestrator.joining.record import read_membership
 
-            membership = read(options.data_dir)
+            membership = read_membership(options.data_dir)
             assert membership is not None, "a node that runs has written it"
-            return show(options.data_dir, running, membership, json=options.output == "json")
+            return print_node_status(options.data_dir, running, membership, json=options.output == "json")
     from orchestrator.cli.remote import access
-    from orchestrator.cli.remote.connection import ApiError, Connection
+    from orchestrator.cli.remote.connection import ApiConnection, ApiError
 
     file = options.kubeconfig or str(options.data_dir / "kubeconfig")
-    connection = Connection(access.find(file, None, {}, Path.home()))
+    connection = ApiConnection(access.load_access(file, None, {}, Path.home()))
     try:
-        status = connection.get(PATH)
+        status = connection.get(STATUS_PATH)
     except ApiError as error:
         if error.code == 404:
-            raise CommandError(f"{connection.access.server} is not Podium: it does not serve {PATH}") from error
+            raise CommandError(f"{connection.access.server} is not Podium: it does not serve {STATUS_PATH}") from error
         raise
     finally:
         connection.close()
@@ -53,5 +56,5 @@ def run(options: argparse.Namespace) -> int:
 
         print(json.dumps(status, indent=2))
     else:
-        print("\n".join(render(status, shutil.get_terminal_size((120, 24)).columns)))
+        print("\n".join(render_status(status, shutil.get_terminal_size((120, 24)).columns)))
     return 0

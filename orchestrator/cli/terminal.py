@@ -17,28 +17,29 @@ class CommandError(Exception):
         self.exit_code = code
 
 
-class Lines:
+class ProgressPrinter:
     """Prints the progress of a slow command: a line every ``LINE_SECONDS`` if it has changed, none for a fast one."""
 
     def __init__(self, hint: str) -> None:
-        """``hint`` tells the user how to speed up the command. It is added to the first progress line."""
+        """Create a printer. ``hint`` tells the user how to speed up the command, and is added to the first progress
+        line."""
         self._hint = f" · {hint}"
         self._text = ""
-        self._next = time.monotonic() + LINE_SECONDS
+        self._next_line_at = time.monotonic() + LINE_SECONDS
 
-    def tell(self, text: str) -> None:
+    def report(self, text: str) -> None:
         now = time.monotonic()
-        if text not in ("", self._text) and now >= self._next:
+        if text not in ("", self._text) and now >= self._next_line_at:
             print(f"{text}{self._hint}", flush=True)
-            self._text, self._hint, self._next = text, "", now + LINE_SECONDS
+            self._text, self._hint, self._next_line_at = text, "", now + LINE_SECONDS
 
 
-def fail(message: str, code: int = 1) -> int:
+def print_error(message: str, code: int = 1) -> int:
     print(message, file=sys.stderr)
     return code
 
 
-def duration(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     """Format a duration: ``0.4 s``, ``52 s``, ``4 min 8 s``, ``3 h 12 min``, ``41 d``."""
     if seconds < 10:
         return f"{seconds:.1f} s"

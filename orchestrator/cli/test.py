@@ -18,16 +18,16 @@ from typing import TYPE_CHECKING
 from orchestrator.cli.terminal import CommandError
 
 if TYPE_CHECKING:
-    from orchestrator.composition.entrance import Entrance
+    from orchestrator.composition.entrance import EarlyListener
     from orchestrator.kubelet.runtime.behaviour import Rule
-    from orchestrator.testing.companion import Companion
+    from orchestrator.testing.companion import BackgroundCluster
 
-FORWARDED = (signal.SIGTERM, signal.SIGHUP)
+FORWARDED_SIGNALS = (signal.SIGTERM, signal.SIGHUP)
 NOT_FOUND = 127
 NOT_EXECUTABLE = 126
 """The exit codes of a shell for a command that cannot be started."""
 MAX_NODES = 5000
-BUSY = 4.0
+BUSY_LOAD_PER_CORE = 4.0
 """At this load average per core or above, the command starts only after its cluster. Go clients give up a TLS handshake
 after ten seconds, and on a busy machine a cluster can take longer to start."""
 
@@ -56,10 +56,10 @@ def run(options: argparse.Namespace) -> int:
         raise CommandError(f"podium test: expected 0 to {MAX_NODES} nodes, found {options.nodes}", code=2)
     options.rules = read_rules(options.behaviours) if options.behaviours else []
     # Until the command runs, a signal exits through Python, so that the temporary directory is removed.
-    for number in FORWARDED:
+    for number in FORWARDED_SIGNALS:
         signal.signal(number, lambda received, frame: sys.exit(128 + received))
     with tempfile.TemporaryDirectory(prefix="podium-test-") as name:
-        code = _run(Path(name), options)
+        code = _run_with_cluster(Path(name), options)
     sys.stdout.flush()
     sys.stderr.flush()
     # The cluster is in the memory of this process and may still start in another thread: there is nothing to stop.
@@ -88,80 +88,84 @@ def read_rules(path: Path) -> list[Rule]:
         raise CommandError(f"podium test: {path}: {error}", code=2) from error
 
 
-def _run(folder: Path, options: argparse.Namespace) -> int:
-    from orchestrator.composition.entrance import open_entrance
-    from orchestrator.testing.envtest.assets import lay
-    from orchestrator.testing.envtest.nursery import nursery
+def _run_with_cluster(folder: Path, options: argparse.Namespace) -> int:
+    from orchestrator.composition.entrance import open_early_listener
+    from orchestrator.testing.envtest.assets import write_assets
+    from orchestrator.testing.envtest.nursery import run_fork_server
 
-    entrance = open_entrance(folder)
+    listener = open_early_listener(folder)
     kubeconfig = folder / "kubeconfig"
     kubeconfig.touch(mode=0o600)
-    kubeconfig.write_text(entrance.kubeconfig)
+    kubeconfig.write_text(listener.kubeconfig)
     assets = folder / "envtest"
-    variables = lay(assets)
-    environment = surroundings(kubeconfig, variables, os.environ)
-    with nursery(assets):
-        if os.getloadavg()[0] < BUSY * (os.cpu_count() or 1):
-            command = _started(options.after, environment)
-            return _accompanied(command, _companion(entrance, options, command.terminate), options)
-        companion = _companion(entrance, options, lambda: None)
+    variables = write_assets(assets)
+    environment = build_environment(kubeconfig, variables, os.environ)
+    with run_fork_server(assets):
+        if os.getloadavg()[0] < BUSY_LOAD_PER_CORE * (os.cpu_count() or 1):
+            command = _start_command(options.after, environment)
+            return _wait_and_report(command, _start_companion_cluster(listener, options, command.terminate), options)
+        companion = _start_companion_cluster(listener, options, lambda: None)
         companion.started.wait()
         if companion.failure:
-            return _without_cluster(companion, 1)
-        return _accompanied(_started(options.after, environment), companion, options)
+            return _report_cluster_failure(companion, 1)
+        return _wait_and_report(_start_command(options.after, environment), companion, options)
 
 
-def _companion(entrance: Entrance, options: argparse.Namespace, failed: Callable[[], None]) -> Companion:
-    from orchestrator.testing.companion import Companion
+def _start_companion_cluster(
+    listener: EarlyListener, options: argparse.Namespace, failed: Callable[[], None]
+) -> BackgroundCluster:
+    from orchestrator.testing.companion import BackgroundCluster
 
     clock = "virtual" if options.virtual else "real"
-    wanted = {"nodes": options.nodes, "clock": clock, "system_pods": options.system_pods, "behaviours": options.rules}
-    return Companion(entrance, wanted, failed=failed)
+    settings = {"nodes": options.nodes, "clock": clock, "system_pods": options.system_pods, "behaviours": options.rules}
+    return BackgroundCluster(listener, settings, on_failure=failed)
 
 
-def _accompanied(command: subprocess.Popen[bytes], companion: Companion, options: argparse.Namespace) -> int:
+def _wait_and_report(
+    command: subprocess.Popen[bytes], companion: BackgroundCluster, options: argparse.Namespace
+) -> int:
     """Run the cluster until the command has ended. Returns its exit code."""
-    code = _ended(command)
+    code = _wait_for_exit_code(command)
     if companion.failure:
-        return _without_cluster(companion, code or 1)
+        return _report_cluster_failure(companion, code or 1)
     if code:
-        _report(companion, f"{options.after[0]} ended with {code}")
+        _print_cluster_report(companion, f"{options.after[0]} ended with {code}")
     return code
 
 
-def _without_cluster(companion: Companion, code: int) -> int:
+def _report_cluster_failure(companion: BackgroundCluster, code: int) -> int:
     print(f"podium test: the cluster did not start: {companion.failure}", file=sys.stderr)
     return code
 
 
-def surroundings(kubeconfig: Path, assets: Mapping[str, str], given: Mapping[str, str]) -> dict[str, str]:
+def build_environment(kubeconfig: Path, assets: Mapping[str, str], inherited: Mapping[str, str]) -> dict[str, str]:
     """The environment of the command. ``assets`` are the variables for envtest.
 
     kubectl caches what a server offers by its address, and another cluster may have had this port, so it gets an empty
     cache.
     """
-    own = {"KUBECONFIG": str(kubeconfig), "KUBECACHEDIR": str(kubeconfig.parent / "cache")}
-    return {**given, **assets, **own}
+    overrides = {"KUBECONFIG": str(kubeconfig), "KUBECACHEDIR": str(kubeconfig.parent / "cache")}
+    return {**inherited, **assets, **overrides}
 
 
-def _started(words: list[str], environment: dict[str, str]) -> subprocess.Popen[bytes]:
-    early: list[int] = []
+def _start_command(command_line: list[str], environment: dict[str, str]) -> subprocess.Popen[bytes]:
+    early_signals: list[int] = []
     # Save the signals that arrive before ``Popen`` returns: the command may already be running.
-    for number in FORWARDED:
-        signal.signal(number, lambda received, frame: early.append(received))
+    for number in FORWARDED_SIGNALS:
+        signal.signal(number, lambda received, frame: early_signals.append(received))
     try:
-        command = subprocess.Popen(words, env=environment)
+        command = subprocess.Popen(command_line, env=environment)
     except OSError as error:
         code = NOT_FOUND if isinstance(error, FileNotFoundError) else NOT_EXECUTABLE
-        raise CommandError(f"podium test: cannot run {words[0]}: {error.strerror}", code=code) from error
-    for number in FORWARDED:
+        raise CommandError(f"podium test: cannot run {command_line[0]}: {error.strerror}", code=code) from error
+    for number in FORWARDED_SIGNALS:
         signal.signal(number, lambda received, frame: command.send_signal(received))
-    for received in early:
+    for received in early_signals:
         command.send_signal(received)
     return command
 
 
-def _ended(command: subprocess.Popen[bytes]) -> int:
+def _wait_for_exit_code(command: subprocess.Popen[bytes]) -> int:
     """Wait for the command. Returns its exit code, as a shell reports it."""
     while True:
         try:
@@ -171,11 +175,11 @@ def _ended(command: subprocess.Popen[bytes]) -> int:
             continue
 
 
-def _report(companion: Companion, what: str) -> None:
+def _print_cluster_report(companion: BackgroundCluster, headline: str) -> None:
     sections = companion.report()
     if not sections:
-        print(f"podium test: {what}", file=sys.stderr)
+        print(f"podium test: {headline}", file=sys.stderr)
         return
-    print(f"podium test: {what}; its cluster then:", file=sys.stderr)
+    print(f"podium test: {headline}; its cluster then:", file=sys.stderr)
     for title, text in sections:
         print(f"{title}:", *(f"  {line}" for line in text.splitlines()), sep="\n", file=sys.stderr)

@@ -17,67 +17,80 @@ from typing import Any
 import msgspec
 
 from orchestrator.apimachinery.timestamps import parse_time, rfc3339
-from orchestrator.cli.joining_roles import needed_objects
+from orchestrator.cli.joining_roles import build_joining_rbac_objects
 from orchestrator.cli.remote import session
 from orchestrator.cli.remote.connection import ApiError
-from orchestrator.cli.remote.durations import seconds
-from orchestrator.cli.remote.session import Session
-from orchestrator.cli.show.table import table
-from orchestrator.cli.terminal import CommandError, duration
-from orchestrator.client.joining import CLUSTER, JOINING, TOKEN, Cluster, decoded, hash_of
+from orchestrator.cli.remote.durations import parse_duration_argument
+from orchestrator.cli.remote.session import CommandSession
+from orchestrator.cli.show.table import format_table
+from orchestrator.cli.terminal import CommandError, format_duration
+from orchestrator.client.joining import (
+    CLUSTER_INFO_PATH,
+    JOINING_GROUP,
+    TOKEN_PATTERN,
+    ClusterInfo,
+    compute_ca_hash,
+    decode_secret_data,
+)
 
 Object = dict[str, Any]
 ALPHABET = string.ascii_lowercase + string.digits
-TYPE = "bootstrap.kubernetes.io/token"
-SECRETS = "/api/v1/namespaces/kube-system/secrets"
-PREFIX = "bootstrap-token-"
+SECRET_TYPE = "bootstrap.kubernetes.io/token"
+SECRETS_PATH = "/api/v1/namespaces/kube-system/secrets"
+SECRET_NAME_PREFIX = "bootstrap-token-"
 DAY = 86400.0
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION")
     create = actions.add_parser("create", help="create a token and print the command that joins with it")
-    create.add_argument("token", nargs="?", type=token, help="six and sixteen characters: abcdef.0123456789abcdef")
-    create.add_argument("--ttl", type=seconds, default=DAY, metavar="TIME", help="default 24h; 0 never ends it")
+    create.add_argument(
+        "token", nargs="?", type=parse_token, help="six and sixteen characters: abcdef.0123456789abcdef"
+    )
+    create.add_argument(
+        "--ttl", type=parse_duration_argument, default=DAY, metavar="TIME", help="default 24h; 0 never ends it"
+    )
     create.add_argument("--description", default="", metavar="TEXT")
     create.add_argument("-q", "--quiet", action="store_true", help="print the token alone")
     listing = actions.add_parser("list", help="list the tokens, without their secret half")
     delete = actions.add_parser("delete", help="delete a token: machines that have joined stay")
     delete.add_argument("ids", nargs="+", metavar="ID", help="a token or its first six characters")
     for action in (create, listing, delete):
-        session.arguments(action)
+        session.add_cluster_arguments(action)
 
 
-def token(text: str) -> str:
-    if TOKEN.fullmatch(text) is None:
+def parse_token(text: str) -> str:
+    if TOKEN_PATTERN.fullmatch(text) is None:
         raise argparse.ArgumentTypeError("expected six and sixteen of a-z0-9, as abcdef.0123456789abcdef")
     return text
 
 
 def run(options: argparse.Namespace) -> int:
-    with Session.begin(options) as begun:
-        return ACTIONS[options.action](begun, options)
+    with CommandSession.from_options(options) as api_session:
+        return ACTIONS[options.action](api_session, options)
 
 
-def create(begun: Session, options: argparse.Namespace) -> int:
-    cluster = cluster_of(begun)
-    made = options.token or f"{word(6)}.{word(16)}"
-    for path, obj in needed_objects():
-        ensure(begun, path, obj)
-    ends = begun.now + options.ttl if options.ttl else None
+def create_token(api_session: CommandSession, options: argparse.Namespace) -> int:
+    cluster = fetch_cluster_info(api_session)
+    new_token = options.token or f"{generate_random_string(6)}.{generate_random_string(16)}"
+    for path, obj in build_joining_rbac_objects():
+        create_if_absent(api_session, path, obj)
+    expires_at = api_session.now + options.ttl if options.ttl else None
     try:
-        begun.connection.call("POST", SECRETS, None, secret(made, ends, options.description))
+        api_session.connection.request(
+            "POST", SECRETS_PATH, None, build_token_secret(new_token, expires_at, options.description)
+        )
     except ApiError as error:
         if error.reason == "AlreadyExists":
-            raise CommandError(f"podium token: there is a token {made[:6]} already") from error
+            raise CommandError(f"podium token: there is a token {new_token[:6]} already") from error
         raise
     if options.quiet:
-        print(made)
+        print(new_token)
         return 0
-    access = begun.connection.access
+    access = api_session.connection.access
     members = [url for url in (access.server, *access.others) if is_local(url) == is_local(cluster.url)]
     servers = ",".join(dict.fromkeys((cluster.url, *members))) if access.others else cluster.url
-    print(f"podium join {servers} --token {made} --ca-hash {hash_of(cluster.authority)}")
+    print(f"podium join {servers} --token {new_token} --ca-hash {compute_ca_hash(cluster.authority)}")
     if is_local(cluster.url):
         print(
             "note: this cluster listens on its own machine only; "
@@ -87,10 +100,10 @@ def create(begun: Session, options: argparse.Namespace) -> int:
     return 0
 
 
-def cluster_of(begun: Session) -> Cluster:
-    server = begun.connection.access.server
+def fetch_cluster_info(api_session: CommandSession) -> ClusterInfo:
+    server = api_session.connection.access.server
     try:
-        return msgspec.convert(begun.connection.get(CLUSTER), Cluster)
+        return msgspec.convert(api_session.connection.get(CLUSTER_INFO_PATH), ClusterInfo)
     except (ApiError, msgspec.ValidationError) as error:
         raise CommandError(f"podium token: {server} is no Podium that other machines can join") from error
 
@@ -99,64 +112,75 @@ def is_local(url: str) -> bool:
     return url.startswith(("https://127.", "https://[::1]", "https://localhost"))
 
 
-def word(length: int) -> str:
+def generate_random_string(length: int) -> str:
     return "".join(secrets.choice(ALPHABET) for _ in range(length))
 
 
-def secret(made: str, ends: float | None, description: str) -> Object:
+def build_token_secret(bootstrap_token: str, expires_at: float | None, description: str) -> Object:
     """The Secret of a token."""
-    name, _, own = made.partition(".")
-    text = {
+    name, _, token_secret = bootstrap_token.partition(".")
+    fields = {
         "token-id": name,
-        "token-secret": own,
+        "token-secret": token_secret,
         "usage-bootstrap-authentication": "true",
-        "auth-extra-groups": JOINING,
-        "expiration": "" if ends is None else rfc3339(ends),
+        "auth-extra-groups": JOINING_GROUP,
+        "expiration": "" if expires_at is None else rfc3339(expires_at),
         "description": description,
     }
     return {
         "apiVersion": "v1",
         "kind": "Secret",
-        "type": TYPE,
-        "metadata": {"name": f"{PREFIX}{name}", "namespace": "kube-system"},
-        "data": {key: base64.b64encode(value.encode()).decode() for key, value in text.items() if value},
+        "type": SECRET_TYPE,
+        "metadata": {"name": f"{SECRET_NAME_PREFIX}{name}", "namespace": "kube-system"},
+        "data": {key: base64.b64encode(value.encode()).decode() for key, value in fields.items() if value},
     }
 
 
-def ensure(begun: Session, path: str, obj: Object) -> None:
+def create_if_absent(api_session: CommandSession, path: str, obj: Object) -> None:
     """Create an object unless there is one of this name, which its owner may have changed."""
     try:
-        begun.connection.call("POST", path, None, obj)
+        api_session.connection.request("POST", path, None, obj)
     except ApiError as error:
         if error.reason != "AlreadyExists":
             raise
 
 
-def listing(begun: Session, options: argparse.Namespace) -> int:
-    found = begun.connection.get(SECRETS, {"fieldSelector": f"type={TYPE}"}).get("items") or []
-    if not found:
+def list_tokens(api_session: CommandSession, options: argparse.Namespace) -> int:
+    token_secrets = (
+        api_session.connection.get(SECRETS_PATH, {"fieldSelector": f"type={SECRET_TYPE}"}).get("items") or []
+    )
+    if not token_secrets:
         print("there are no tokens; `podium token create` makes one")
         return 0
-    print("\n".join(table([("ID", "ENDS", "DESCRIPTION"), *rows(map(decoded, found), begun.now)])))
+    print(
+        "\n".join(
+            format_table(
+                [
+                    ("ID", "ENDS", "DESCRIPTION"),
+                    *build_token_rows(map(decode_secret_data, token_secrets), api_session.now),
+                ]
+            )
+        )
+    )
     return 0
 
 
-def rows(found: Iterable[dict[str, str]], now: float) -> list[tuple[str, str, str]]:
-    return [(one.get("token-id", ""), ending(one, now), one.get("description", "")) for one in found]
+def build_token_rows(tokens: Iterable[dict[str, str]], now: float) -> list[tuple[str, str, str]]:
+    return [(data.get("token-id", ""), format_expiry(data, now), data.get("description", "")) for data in tokens]
 
 
-def ending(data: dict[str, str], now: float) -> str:
+def format_expiry(data: dict[str, str], now: float) -> str:
     if not data.get("expiration"):
         return "never"
-    left = parse_time(data["expiration"]) - now
-    return f"in {duration(left)}" if left > 0 else "has ended"
+    remaining = parse_time(data["expiration"]) - now
+    return f"in {format_duration(remaining)}" if remaining > 0 else "has ended"
 
 
-def delete(begun: Session, options: argparse.Namespace) -> int:
-    for one in options.ids:
-        name = one.partition(".")[0]
+def delete_tokens(api_session: CommandSession, options: argparse.Namespace) -> int:
+    for token_id in options.ids:
+        name = token_id.partition(".")[0]
         try:
-            begun.connection.call("DELETE", f"{SECRETS}/{PREFIX}{name}")
+            api_session.connection.request("DELETE", f"{SECRETS_PATH}/{SECRET_NAME_PREFIX}{name}")
         except ApiError as error:
             if error.reason == "NotFound":
                 raise CommandError(f"podium token: there is no token {name}; `podium token list` shows them") from error
@@ -165,4 +189,4 @@ def delete(begun: Session, options: argparse.Namespace) -> int:
     return 0
 
 
-ACTIONS = {"create": create, "list": listing, "delete": delete}
+ACTIONS = {"create": create_token, "list": list_tokens, "delete": delete_tokens}

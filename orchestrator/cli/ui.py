@@ -9,8 +9,8 @@ from pathlib import Path
 
 from orchestrator.cli.terminal import CommandError
 
-LINKS = "/podium/v1/links"
-SCREENS = ("BROWSER", "DISPLAY", "WAYLAND_DISPLAY")
+LINKS_PATH = "/podium/v1/links"
+DISPLAY_VARIABLES = ("BROWSER", "DISPLAY", "WAYLAND_DISPLAY")
 """A browser is opened only if one of these environment variables is set: a text browser cannot show the page."""
 
 
@@ -22,23 +22,23 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace) -> int:
     from orchestrator.cli.remote import access
-    from orchestrator.cli.remote.connection import ApiError, Connection
+    from orchestrator.cli.remote.connection import ApiConnection, ApiError
 
-    connection = Connection(access.find(options.kubeconfig, options.context, os.environ, Path.home()))
+    connection = ApiConnection(access.load_access(options.kubeconfig, options.context, os.environ, Path.home()))
     try:
-        made = connection.call("POST", LINKS)[1]
+        login = connection.request("POST", LINKS_PATH)[1]
     except ApiError as error:
         if error.code == 404:
             raise CommandError(f"{connection.access.server} is not Podium: it has no web page") from error
         raise
     finally:
         connection.close()
-    link = connection.access.server.rstrip("/") + made["path"]
+    link = connection.access.server.rstrip("/") + login["path"]
     if options.only_print:
         print(link)
         return 0
-    if any(os.environ.get(name) for name in SCREENS) and webbrowser.open(link):
-        print(f"opened {link.partition('#')[0]} as {made['user']}")
+    if any(os.environ.get(name) for name in DISPLAY_VARIABLES) and webbrowser.open(link):
+        print(f"opened {link.partition('#')[0]} as {login['user']}")
     else:
         print(f"open this link within a minute:\n{link}")
     print("The browser asks once whether it may trust the cluster's own certificate.")

@@ -12,9 +12,9 @@ from pathlib import Path
 from typing import Any
 
 from orchestrator.cli import last_start
-from orchestrator.cli.background import detach
-from orchestrator.cli.hints import podium, select
-from orchestrator.cli.terminal import CommandError, duration
+from orchestrator.cli.background import start_detached_daemon
+from orchestrator.cli.hints import format_kubeconfig_export, format_podium_command
+from orchestrator.cli.terminal import CommandError, format_duration
 from orchestrator.daemon import datadir
 from orchestrator.daemon.config import (
     DEFAULT_PORT,
@@ -23,12 +23,12 @@ from orchestrator.daemon.config import (
     document,
     load,
     parse_listen,
+    parse_tls_names,
     placement,
-    tls_names,
 )
 from orchestrator.daemon.errors import ConfigError
 from orchestrator.daemon.privileges import may_change_network
-from orchestrator.store.archive.keeping import Keeping
+from orchestrator.store.archive.keeping import ArchiveRetention
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -71,126 +71,133 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace) -> int:
     try:
-        options, config = with_last_start(options)
+        options, config = resolve_start_options(options)
     except ConfigError as error:
         raise CommandError(f"podium up: {error}", code=2) from error
     if options.join:
         from orchestrator.cli import members
 
-        config = members.joining(config, options.join)
+        config = members.load_joining_config(config, options.join)
     assert config.data_dir is not None
     if options.members != 1:
-        return up_together(options, config)
+        return start_members(options, config)
     if (config.data_dir / "joined" / "node.json").exists():
         raise CommandError(
             f"podium up: {config.data_dir} belongs to a node of another machine's cluster: "
-            f"`{podium('join', config.data_dir)}` starts it, "
-            f"`{podium('reset', config.data_dir)}` makes it forget that"
+            f"`{format_podium_command('join', config.data_dir)}` starts it, "
+            f"`{format_podium_command('reset', config.data_dir)}` makes it forget that"
         )
-    if config.kubelet.get("nodes") and (strangers := other_nodes(config)):
+    if config.kubelet.get("nodes") and (foreign_nodes := find_foreign_nodes(config)):
         print(
-            f"podium up: kubelet.nodes names {', '.join(strangers)}, which this machine does not run", file=sys.stderr
+            f"podium up: kubelet.nodes names {', '.join(foreign_nodes)}, which this machine does not run",
+            file=sys.stderr,
         )
     running = datadir.read_record(config.data_dir)
     if running is not None and running.stopping:
-        wait = podium("down", config.data_dir)
-        raise CommandError(f"podium up: Podium is stopping in {config.data_dir}; `{wait}` waits until it has")
-    remember = partial(last_start.write, config.data_dir, last_start.given(options))
+        down_command = format_podium_command("down", config.data_dir)
+        raise CommandError(f"podium up: Podium is stopping in {config.data_dir}; `{down_command}` waits until it has")
+    save_options = partial(last_start.save_start_options, config.data_dir, last_start.extract_start_options(options))
     if running is None and not options.detach:
-        from orchestrator.daemon.process import run as run_daemon
+        from orchestrator.daemon.process import run_daemon as run_daemon
 
-        return run_daemon(config, started=remember)
+        return run_daemon(config, on_started=save_options)
     if running is None:
         began = time.monotonic()
-        running = detach(config)
-        remember()
-        print(running.came_up(time.monotonic() - began))
+        running = start_detached_daemon(config)
+        save_options()
+        print(running.startup_message(time.monotonic() - began))
     else:
         print(f"Podium is up already · {running.url} · pid {running.pid}")
-        if names := not_applied(config, running):
-            print(f"it keeps its {', '.join(names)}: to change that, `{podium('down', config.data_dir)}` first")
+        if names := find_unapplied_settings(config, running):
+            print(
+                f"it keeps its {', '.join(names)}: to change that, "
+                f"`{format_podium_command('down', config.data_dir)}` first"
+            )
     if options.demo:
-        from orchestrator.cli.demo import show
+        from orchestrator.cli.demo import run_demo
 
-        show(options.demo, config.data_dir / "kubeconfig")
+        run_demo(options.demo, config.data_dir / "kubeconfig")
     print(
-        f"next: {select(config.data_dir / 'kubeconfig')} && kubectl get pods · "
-        f"{podium('status', config.data_dir)} · {stop_words(options, config.data_dir)}"
+        f"next: {format_kubeconfig_export(config.data_dir / 'kubeconfig')} && kubectl get pods · "
+        f"{format_podium_command('status', config.data_dir)} · {format_stop_command(options, config.data_dir)}"
     )
     return 0
 
 
-def with_last_start(options: argparse.Namespace) -> tuple[argparse.Namespace, ClusterConfig]:
+def resolve_start_options(options: argparse.Namespace) -> tuple[argparse.Namespace, ClusterConfig]:
     """The options to start with, and their configuration. Raises ``ConfigError``.
 
     Without any, those of the last start apply. Otherwise the user is told which of them no longer do.
     """
-    config = configured(options)
+    config = build_cluster_config(options)
     assert config.data_dir is not None
     if options.join or options.members != 1 or datadir.read_record(config.data_dir) is not None:
         return options, config
-    last, now = last_start.read(config.data_dir), last_start.given(options)
-    if last and not now:
-        print(f"podium up: as at the last start, with {last_start.command_line(last)}", file=sys.stderr)
-        options = last_start.repeated(options, last, config.data_dir)
-        return options, configured(options)
-    if dropped := {name: value for name, value in last.items() if name not in now}:
-        print(f"podium up: unlike the last start, without {last_start.command_line(dropped)}", file=sys.stderr)
+    last, current = last_start.load_start_options(config.data_dir), last_start.extract_start_options(options)
+    if last and not current:
+        print(f"podium up: as at the last start, with {last_start.format_command_line(last)}", file=sys.stderr)
+        options = last_start.apply_last_options(options, last, config.data_dir)
+        return options, build_cluster_config(options)
+    if dropped := {name: value for name, value in last.items() if name not in current}:
+        print(f"podium up: unlike the last start, without {last_start.format_command_line(dropped)}", file=sys.stderr)
     return options, config
 
 
-def up_together(options: argparse.Namespace, config: ClusterConfig) -> int:
+def start_members(options: argparse.Namespace, config: ClusterConfig) -> int:
     from orchestrator.cli import members
 
     assert config.data_dir is not None
     if not options.detach:
         raise CommandError("podium up: several members run in the background: give --detach", code=2)
     began = time.monotonic()
-    records = members.detach_all(members.plan(config, options.members), config.data_dir)
+    records = members.start_all_members(members.build_member_configs(config, options.members), config.data_dir)
     urls = " ".join(record.url for record in records)
     print(
-        f"Podium {records[0].version} is up in {duration(time.monotonic() - began)} · {len(records)} members · {urls}"
+        f"Podium {records[0].version} is up in {format_duration(time.monotonic() - began)} "
+        f"· {len(records)} members · {urls}"
     )
-    stop = stop_words(options, config.data_dir)
-    print(f"next: {select(config.data_dir / 'kubeconfig')} && kubectl get pods · {stop}")
+    stop = format_stop_command(options, config.data_dir)
+    print(f"next: {format_kubeconfig_export(config.data_dir / 'kubeconfig')} && kubectl get pods · {stop}")
     return 0
 
 
-def other_nodes(config: ClusterConfig) -> list[str]:
+def find_foreign_nodes(config: ClusterConfig) -> list[str]:
     """The nodes that have settings in the configuration but do not run in this daemon.
 
     They are not an error, because joined machines may share the configuration file.
     """
-    from orchestrator.composition.membership import node_names
+    from orchestrator.composition.membership import list_node_names
 
-    return sorted(config.kubelet["nodes"].keys() - set(node_names(config)))
+    return sorted(config.kubelet["nodes"].keys() - set(list_node_names(config)))
 
 
-def not_applied(config: ClusterConfig, running: datadir.DaemonRecord) -> list[str]:
+def find_unapplied_settings(config: ClusterConfig, running: datadir.DaemonRecord) -> list[str]:
     """The settings that were asked for, and that a running daemon does not have."""
-    usual = document(ClusterConfig(config.data_dir, ("127.0.0.1", DEFAULT_PORT), history=Keeping()))
-    asked: dict[str, Any] = json.loads(json.dumps(document(config)))
-    held = running.settings or asked
-    return [name for name, value in asked.items() if value not in (usual.get(name), held.get(name))]
+    defaults = document(ClusterConfig(config.data_dir, ("127.0.0.1", DEFAULT_PORT), history=ArchiveRetention()))
+    requested: dict[str, Any] = json.loads(json.dumps(document(config)))
+    running_settings = running.settings or requested
+    return [name for name, value in requested.items() if value not in (defaults.get(name), running_settings.get(name))]
 
 
-def stop_words(options: argparse.Namespace, data_dir: Path) -> str:
-    return "make down" if options.demo else podium("down", data_dir)
+def format_stop_command(options: argparse.Namespace, data_dir: Path) -> str:
+    return "make down" if options.demo else format_podium_command("down", data_dir)
 
 
-def configured(options: argparse.Namespace) -> ClusterConfig:
+def build_cluster_config(options: argparse.Namespace) -> ClusterConfig:
     """The configuration from the defaults, the file and the command line; later ones win."""
     listen, kernel = ("127.0.0.1", DEFAULT_PORT), may_change_network()
-    config = ClusterConfig(data_dir=datadir.default(), listen=listen, kernel=kernel, history=Keeping())
+    config = ClusterConfig(
+        data_dir=datadir.default_data_dir(), listen=listen, kernel=kernel, history=ArchiveRetention()
+    )
     if options.config:
         config = load(options.config, config)
-    given: dict[str, Any] = {name: getattr(options, name) for name in ("nodes", "runtime", "data_dir", "store")}
+    overrides: dict[str, Any] = {name: getattr(options, name) for name in ("nodes", "runtime", "data_dir", "store")}
     if options.listen:
-        given["listen"] = parse_listen(options.listen)
+        overrides["listen"] = parse_listen(options.listen)
     if options.tls_san:
-        given["tls_names"] = (*config.tls_names, *tls_names(options.tls_san))
+        overrides["tls_names"] = (*config.tls_names, *parse_tls_names(options.tls_san))
     if options.place:
-        given["place"] = {**config.place, **placement(options.place)}
-    config = replace(config, **{name: value for name, value in given.items() if value is not None})
+        overrides["place"] = {**config.place, **placement(options.place)}
+    config = replace(config, **{name: value for name, value in overrides.items() if value is not None})
     assert config.data_dir is not None
     return replace(config, data_dir=config.data_dir.expanduser().absolute())

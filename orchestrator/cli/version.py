@@ -11,7 +11,10 @@ from orchestrator.version import __version__
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
-        "--data-dir", type=Path, default=datadir.default(), help="data directory of the cluster (default ~/.podium)"
+        "--data-dir",
+        type=Path,
+        default=datadir.default_data_dir(),
+        help="data directory of the cluster (default ~/.podium)",
     )
 
 

@@ -8,9 +8,9 @@ from typing import Any, Protocol, TypeVar
 
 import msgspec
 
-from orchestrator.apimachinery.encoded import Encoded
+from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.client.kinds import Kind
-from orchestrator.client.view import Parts, View
+from orchestrator.client.view import PartDecoder, View
 
 Index = Callable[[View], Iterable[str]]
 """A pure function that returns the values under which an index holds a view."""
@@ -23,33 +23,33 @@ MAX_SHARED_VALUES = 16_384
 """The most tuples of index values that are interned, so that the pods of one node or owner share a tuple."""
 
 _EMPTY: dict[str, None] = {}
-_OF_METADATA: set[str] = set()
-_OF_SPEC: set[str] = set()
+_METADATA_INDEX_NAMES: set[str] = set()
+_SPEC_INDEX_NAMES: set[str] = set()
 
-Read = tuple[tuple[int, str, Index], ...]
+IndexSelection = tuple[tuple[int, str, Index], ...]
 """The indexes to recompute after a change, each as position, name and function."""
 
 
 @lru_cache(MAX_SHARED_VALUES)
-def _interned(values: tuple[str, ...]) -> tuple[str, ...]:
+def _intern_values(values: tuple[str, ...]) -> tuple[str, ...]:
     """Interns a tuple of index values, so that, for example, all pods of a node share one."""
     return values
 
 
-def _origin(function: Index) -> str:
+def _get_qualified_name(function: Index) -> str:
     """The qualified name of an index function. It stays the same when a restarted component passes a new object."""
     return f"{getattr(function, '__module__', '')}.{getattr(function, '__qualname__', repr(function))}"
 
 
 def index_of_metadata(function: F) -> F:
     """Declare that an index function reads only ``View.meta``: names, labels, owners and the like."""
-    _OF_METADATA.add(_origin(function))
+    _METADATA_INDEX_NAMES.add(_get_qualified_name(function))
     return function
 
 
 def index_of_spec(function: F) -> F:
     """Declare that an index function reads metadata and spec, but not the status."""
-    _OF_SPEC.add(_origin(function))
+    _SPEC_INDEX_NAMES.add(_get_qualified_name(function))
     return function
 
 
@@ -77,7 +77,7 @@ class CacheStatistics(msgspec.Struct, frozen=True):
 
 
 @index_of_metadata
-def by_owner(view: View) -> Iterable[str]:
+def index_by_owner(view: View) -> Iterable[str]:
     owner = view.owner
     return (owner.uid,) if owner is not None else ()
 
@@ -95,7 +95,7 @@ class Cache:
         self._namespaces: dict[str, dict[str, None]] = {}
         self._functions: dict[str, Index] = {}
         self._indexes: dict[str, dict[str, dict[str, None]]] = {}
-        self._parts = Parts()
+        self._parts = PartDecoder()
         self._events = 0
         self._relists = 0
 
@@ -109,9 +109,9 @@ class Cache:
     def list(self, namespace: str | None = None) -> Sequence[View]:
         if namespace is None:
             return list(self._views.values())
-        return self._found(self._namespaces.get(namespace, _EMPTY))
+        return self._get_views(self._namespaces.get(namespace, _EMPTY))
 
-    def _found(self, keys: Iterable[str]) -> Sequence[View]:
+    def _get_views(self, keys: Iterable[str]) -> Sequence[View]:
         views = self._views
         return [views[key] for key in keys]
 
@@ -120,7 +120,7 @@ class Cache:
 
     def by_index(self, index: str, value: str) -> Sequence[View]:
         """The views for which the index function returned ``value``."""
-        return self._found(self._indexes[index].get(value, _EMPTY))
+        return self._get_views(self._indexes[index].get(value, _EMPTY))
 
     def values(self, index: str) -> Sequence[str]:
         """Every value for which the index holds at least one object."""
@@ -163,47 +163,56 @@ class MutableCache(Cache):
 
     def __init__(self, kind: Kind, indexes: Mapping[str, Index] | None = None) -> None:
         super().__init__(kind)
-        self._read_all: Read = ()
-        self._read_below_metadata: Read = ()
+        self._all_indexes: IndexSelection = ()
+        self._spec_and_status_indexes: IndexSelection = ()
         """The indexes whose values may change although the metadata has not."""
-        self._read_status: Read = ()
-        self.add_index(OWNER, by_owner)
+        self._status_indexes: IndexSelection = ()
+        self.add_index(OWNER, index_by_owner)
         for name, function in (indexes or {}).items():
             self.add_index(name, function)
 
     def add_index(self, name: str, function: Index) -> None:
         """Add an index, unless it exists. Raises ValueError if the name belongs to another function."""
-        known = self._functions.get(name)
-        if known is not None:
-            if _origin(known) != _origin(function):
-                raise ValueError(f"index {name!r} of {self.kind.label} is {_origin(known)}, not {_origin(function)}")
+        existing = self._functions.get(name)
+        if existing is not None:
+            if _get_qualified_name(existing) != _get_qualified_name(function):
+                raise ValueError(
+                    f"index {name!r} of {self.kind.label} is {_get_qualified_name(existing)}, "
+                    f"not {_get_qualified_name(function)}"
+                )
             return
         self._functions[name] = function
         self._indexes[name] = {}
-        self._read_all = self._except(set())
-        self._read_below_metadata = self._except(_OF_METADATA)
-        self._read_status = self._except(_OF_METADATA | _OF_SPEC)
+        self._all_indexes = self._select_indexes_except(set())
+        self._spec_and_status_indexes = self._select_indexes_except(_METADATA_INDEX_NAMES)
+        self._status_indexes = self._select_indexes_except(_METADATA_INDEX_NAMES | _SPEC_INDEX_NAMES)
         for key, view in self._views.items():
-            self._enter(name, function, key, view)
+            self._add_to_new_index(name, function, key, view)
 
-    def _except(self, origins: set[str]) -> Read:
-        every = enumerate(self._functions.items())
-        return tuple([(at, name, each) for at, (name, each) in every if _origin(each) not in origins])
+    def _select_indexes_except(self, origins: set[str]) -> IndexSelection:
+        numbered = enumerate(self._functions.items())
+        return tuple(
+            [
+                (position, name, function)
+                for position, (name, function) in numbered
+                if _get_qualified_name(function) not in origins
+            ]
+        )
 
-    def put(self, encoded: Encoded, before: View | None = None) -> Change | None:
+    def put(self, encoded: EncodedObject, before: View | None = None) -> Change | None:
         """Store a created or updated object. Returns None if the cache has this revision or a later one.
 
         ``before`` is the view that the cache holds, if the caller has looked it up already.
         """
         view = View(encoded, self._parts, before)
-        return self._put(view, before or self._views.get(view.key))
+        return self._put_view(view, before or self._views.get(view.key))
 
-    def _put(self, view: View, old: View | None) -> Change | None:
+    def _put_view(self, view: View, old: View | None) -> Change | None:
         revision = view.encoded.revision
         if old is not None and old.encoded.revision >= revision:
             return None
         self._events += 1
-        self._replace(view.key, old, view)
+        self._store_and_index(view.key, old, view)
         return Change(old, view, revision)
 
     def remove(self, key: str, revision: int) -> Change | None:
@@ -213,25 +222,25 @@ class MutableCache(Cache):
             return None
         self._events += 1
         del self._views[key]
-        self._leave(key, old)
+        self._remove_from_indexes(key, old)
         return Change(old, None, revision)
 
-    def replace(self, items: Iterable[Encoded], revision: int) -> Sequence[Change]:
+    def replace(self, items: Iterable[EncodedObject], revision: int) -> Sequence[Change]:
         """Take ``items`` as all objects that exist at ``revision`` and remove the others."""
         if revision < self.revision:
-            return self._other_history(items, revision)
+            return self._replace_after_rollback(items, revision)
         changes: list[Change] = []
         present: set[str] = set()
         for item in items:
             view = View(item, self._parts)
             present.add(view.key)
-            change = self._put(view, self._views.get(view.key))
+            change = self._put_view(view, self._views.get(view.key))
             if change is not None:
                 changes.append(change)
         for key in [key for key in self._views if key not in present]:
-            gone = self.remove(key, revision)
-            if gone is not None:
-                changes.append(gone)
+            deletion = self.remove(key, revision)
+            if deletion is not None:
+                changes.append(deletion)
         self.revision = revision
         self.synced = True
         self._relists += 1
@@ -239,93 +248,97 @@ class MutableCache(Cache):
 
     def verify(self) -> list[str]:
         """Compare each index with one rebuilt from the objects. Returns the differences."""
-        faults = []
-        made = MutableCache(self.kind, {name: each for name, each in self._functions.items() if name != OWNER})
-        made.replace([view.encoded for view in self._views.values()], self.revision)
+        errors = []
+        rebuilt = MutableCache(
+            self.kind, {name: function for name, function in self._functions.items() if name != OWNER}
+        )
+        rebuilt.replace([view.encoded for view in self._views.values()], self.revision)
         for name, index in self._indexes.items():
-            fresh = made.index(name)
-            faults += [
+            fresh = rebuilt.index(name)
+            errors += [
                 f"{self.kind.label}: the index {name} finds {len(index.get(value, ()))} under {value}, "
                 f"there are {len(fresh.get(value, ()))}"
                 for value in {**index, **fresh}
                 if set(index.get(value, ())) != set(fresh.get(value, ()))
             ]
-        return faults
+        return errors
 
-    def _other_history(self, items: Iterable[Encoded], revision: int) -> Sequence[Change]:
+    def _replace_after_rollback(self, items: Iterable[EncodedObject], revision: int) -> Sequence[Change]:
         """Replace all objects after the server's revision went backwards, as it does when the store is restored.
 
         Old and new revisions are not comparable, so every old object is reported as deleted.
         """
-        gone = [Change(view, None, revision) for view in self._views.values()]
+        deletions = [Change(view, None, revision) for view in self._views.values()]
         self._views.clear()
         self._namespaces.clear()
         for index in self._indexes.values():
             index.clear()
         self.revision = 0
-        return [*gone, *self.replace(items, revision)]
+        return [*deletions, *self.replace(items, revision)]
 
-    def _replace(self, key: str, old: View | None, view: View) -> None:
+    def _store_and_index(self, key: str, old: View | None, view: View) -> None:
         self._views[key] = view
         if old is None:
             if view.meta.namespace:
                 self._namespaces.setdefault(view.meta.namespace, {})[key] = None
-            view.indexed = tuple([self._shared(name, function(view)) for name, function in self._functions.items()])
+            view.indexed = tuple(
+                [self._intern_if_shared(name, function(view)) for name, function in self._functions.items()]
+            )
             for index, values in zip(self._indexes.values(), view.indexed, strict=True):
                 for value in values:
                     index.setdefault(value, {})[key] = None
             return
         # Reusing an equal tuple saves memory for each view whose index values did not change.
         before = view.indexed = old.indexed
-        moved: list[tuple[str, ...]] | None = None
-        for at, name, function in self._affected(old, view):
+        updated_values: list[tuple[str, ...]] | None = None
+        for position, name, function in self._find_affected_indexes(old, view):
             values = tuple(function(view))
-            if values != before[at]:
-                if moved is None:
-                    moved = list(before)
-                moved[at] = self._shared(name, values)
-        if moved is not None:
-            view.indexed = tuple(moved)
-            self._move(key, before, view.indexed)
+            if values != before[position]:
+                if updated_values is None:
+                    updated_values = list(before)
+                updated_values[position] = self._intern_if_shared(name, values)
+        if updated_values is not None:
+            view.indexed = tuple(updated_values)
+            self._reindex_key(key, before, view.indexed)
 
-    def _shared(self, index: str, found: Iterable[str]) -> tuple[str, ...]:
+    def _intern_if_shared(self, index: str, index_values: Iterable[str]) -> tuple[str, ...]:
         """The index values as a tuple, which is interned if the index already has an object under the first value."""
-        values = tuple(found)
-        return _interned(values) if values and values[0] in self._indexes[index] else values
+        values = tuple(index_values)
+        return _intern_values(values) if values and values[0] in self._indexes[index] else values
 
-    def _affected(self, old: View, view: View) -> Read:
+    def _find_affected_indexes(self, old: View, view: View) -> IndexSelection:
         """The index functions whose values may have changed, because a part that they read did."""
         if old.meta is not view.meta and old.meta != view.meta:
-            return self._read_all
-        return self._read_status if old.encoded.rest == view.encoded.rest else self._read_below_metadata
+            return self._all_indexes
+        return self._status_indexes if old.encoded.rest == view.encoded.rest else self._spec_and_status_indexes
 
-    def _move(self, key: str, before: tuple[tuple[str, ...], ...], after: tuple[tuple[str, ...], ...]) -> None:
-        for index, left, values in zip(self._indexes.values(), before, after, strict=True):
-            if left != values:
+    def _reindex_key(self, key: str, before: tuple[tuple[str, ...], ...], after: tuple[tuple[str, ...], ...]) -> None:
+        for index, old_values, values in zip(self._indexes.values(), before, after, strict=True):
+            if old_values != values:
                 for value in values:
                     index.setdefault(value, {})[key] = None
-                for value in left:
+                for value in old_values:
                     if value not in values:
-                        _discard(index, value, key)
+                        _discard_from_index(index, value, key)
 
-    def _enter(self, name: str, function: Index, key: str, view: View) -> None:
+    def _add_to_new_index(self, name: str, function: Index, key: str, view: View) -> None:
         """Add a view to the newest index."""
         values = tuple(function(view))
         view.indexed = (*view.indexed, values)
         for value in values:
             self._indexes[name].setdefault(value, {})[key] = None
 
-    def _leave(self, key: str, old: View) -> None:
+    def _remove_from_indexes(self, key: str, old: View) -> None:
         if old.meta.namespace:
-            _discard(self._namespaces, old.meta.namespace, key)
+            _discard_from_index(self._namespaces, old.meta.namespace, key)
         for index, values in zip(self._indexes.values(), old.indexed, strict=True):
             for value in values:
-                _discard(index, value, key)
+                _discard_from_index(index, value, key)
 
 
-def _discard(index: dict[str, dict[str, None]], value: str, key: str) -> None:
-    found = index.get(value)
-    if found is not None:
-        found.pop(key, None)
-        if not found:
+def _discard_from_index(index: dict[str, dict[str, None]], value: str, key: str) -> None:
+    keys = index.get(value)
+    if keys is not None:
+        keys.pop(key, None)
+        if not keys:
             del index[value]

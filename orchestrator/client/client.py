@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.encoded import Encoded, Object, decode_part
+from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
 from orchestrator.client import requests
 from orchestrator.client.kinds import Kind
 from orchestrator.client.protocol import MAX_BATCH_REQUESTS, Options, PatchType, Request, Response
@@ -21,7 +21,7 @@ LIST_PAGE = 5000
 class Listing(msgspec.Struct, frozen=True):
     """All objects of a list, as they were at ``revision``."""
 
-    items: list[Encoded]
+    items: list[EncodedObject]
     revision: int
 
     def objects(self) -> list[Object]:
@@ -41,10 +41,10 @@ class Client:
 
     async def request(self, request: Request) -> Response:
         """Send one request. A response code of 400 or more is raised as ``StatusError``."""
-        return raised(await self.transport.request(request))
+        return raise_for_status(await self.transport.request(request))
 
     async def batch(self, requests: list[Request]) -> list[Response]:
-        """Send independent writes in order, ``MAX_BATCH_REQUESTS`` per message. Refusals are returned, not raised."""
+        """Send independent writes in order, ``MAX_BATCH_REQUESTS`` per message. Errors are returned, not raised."""
         if len(requests) <= MAX_BATCH_REQUESTS:
             return await self.transport.batch(requests) if requests else []
         responses: list[Response] = []
@@ -53,11 +53,11 @@ class Client:
         return responses
 
     async def get(self, kind: Kind, name: str, namespace: str = "", *, subresource: str = "") -> Object:
-        return _object(await self.request(requests.get(kind, name, namespace, subresource)))
+        return _decode_object(await self.request(requests.get(kind, name, namespace, subresource)))
 
     async def list(self, kind: Kind, namespace: str | None = None, *, labels: str = "", fields: str = "") -> Listing:
         """Read all pages at one revision. ``namespace`` None means all namespaces."""
-        items: list[Encoded] = []
+        items: list[EncodedObject] = []
         token = ""
         while True:
             options = Options(label_selector=labels, field_selector=fields, limit=LIST_PAGE, continue_token=token)
@@ -68,16 +68,16 @@ class Client:
                 return Listing(items, response.revision)
 
     async def create(self, kind: Kind, obj: Object, namespace: str = "", *, options: Options | None = None) -> Object:
-        return _object(await self.request(requests.create(kind, obj, namespace, options=options or Options())))
+        return _decode_object(await self.request(requests.create(kind, obj, namespace, options=options or Options())))
 
     async def create_sub(self, kind: Kind, name: str, namespace: str, subresource: str, body: Object) -> Object:
-        return _object(await self.request(requests.create_sub(kind, name, namespace, subresource, body)))
+        return _decode_object(await self.request(requests.create_sub(kind, name, namespace, subresource, body)))
 
     async def update(self, kind: Kind, obj: Object) -> Object:
-        return _object(await self.request(requests.update(kind, obj)))
+        return _decode_object(await self.request(requests.update(kind, obj)))
 
     async def update_status(self, kind: Kind, obj: Object) -> Object:
-        return _object(await self.request(requests.update(kind, obj, subresource="status")))
+        return _decode_object(await self.request(requests.update(kind, obj, subresource="status")))
 
     async def patch(
         self,
@@ -99,11 +99,11 @@ class Client:
             subresource=subresource,
             options=options or Options(),
         )
-        return _object(await self.request(request))
+        return _decode_object(await self.request(request))
 
     async def apply(self, kind: Kind, obj: Object, *, manager: str = "podium", force: bool = True) -> Object:
         """Server-side apply: ``manager`` becomes the owner of exactly the fields in ``obj``."""
-        return _object(await self.request(requests.apply(kind, obj, manager=manager, force=force)))
+        return _decode_object(await self.request(requests.apply(kind, obj, manager=manager, force=force)))
 
     async def delete(self, kind: Kind, name: str, namespace: str = "", **options: Any) -> None:
         await self.request(requests.delete(kind, name, namespace, **options))
@@ -115,19 +115,19 @@ class Client:
         await self.request(requests.delete_collection(kind, namespace, options))
 
 
-def raised(response: Response) -> Response:
+def raise_for_status(response: Response) -> Response:
     """Return ``response``, or raise ``StatusError`` if its code is 400 or more."""
     if response.code >= 400:
         raise errors.from_status(decode_part(response.body))
     return response
 
 
-def status_of(response: Response) -> Object:
+def decode_status(response: Response) -> Object:
     """The ``Status`` object of a refused response, for callers of ``batch``."""
     return decode_part(response.body)
 
 
-def _object(response: Response) -> Object:
+def _decode_object(response: Response) -> Object:
     if response.object is not None:
         return response.object.decode()
     return decode_part(response.body)

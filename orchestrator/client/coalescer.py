@@ -1,6 +1,6 @@
 """Joins the batches that the clients of a process send in one turn of the loop into one message.
 
-A thousand kubelets may each write a status or two at the same moment, and each worker of a controller may write a pod.
+A thousand kubelets may each write a status or two at the same time, and each worker of a controller may write a pod.
 If every write had its own message, the messages would cost more than the writes.
 """
 
@@ -14,23 +14,23 @@ from itertools import chain, islice
 from actors import Ref
 from orchestrator.client.protocol import MAX_BATCH_REQUESTS, Batch, BatchReply, BatchRequest, Response
 
-_Asked = tuple[Batch, "asyncio.Future[list[Response]]"]
+_PendingBatch = tuple[Batch, "asyncio.Future[list[Response]]"]
 
 
-class Coalescer:
+class BatchCoalescer:
     """Combines the batches of all clients of a process.
 
     Its tasks belong to no client, so they continue when one client stops. At most one batch of each caller waits here,
-    because callers wait for their answers.
+    because callers wait for their responses.
     """
 
-    __slots__ = ("_api", "_context", "_exchanges", "_waiting")
+    __slots__ = ("_api", "_context", "_send_tasks", "_waiting")
 
     def __init__(self, api: Ref[BatchRequest]) -> None:
         self._api = api
         self._context = contextvars.copy_context()
-        self._waiting: list[_Asked] = []
-        self._exchanges: set[asyncio.Task[None]] = set()
+        self._waiting: list[_PendingBatch] = []
+        self._send_tasks: set[asyncio.Task[None]] = set()
 
     def send(self, batch: Batch, timeout_seconds: float) -> asyncio.Future[list[Response]]:
         """Queue ``batch``. The future gets its responses in order, or the error of the ask to the API server.
@@ -38,43 +38,43 @@ class Coalescer:
         All batches of one message use the timeout of the first.
         """
         loop = asyncio.get_running_loop()
-        answer: asyncio.Future[list[Response]] = loop.create_future()
-        self._waiting.append((batch, answer))
+        future: asyncio.Future[list[Response]] = loop.create_future()
+        self._waiting.append((batch, future))
         if len(self._waiting) == 1:
-            loop.call_soon(self._go, timeout_seconds, context=self._context)
-        return answer
+            loop.call_soon(self._flush_pending, timeout_seconds, context=self._context)
+        return future
 
-    def _go(self, timeout_seconds: float) -> None:
+    def _flush_pending(self, timeout_seconds: float) -> None:
         waiting, self._waiting = self._waiting, []
-        for part in _parts(waiting):
-            task = asyncio.get_running_loop().create_task(self._exchange(part, timeout_seconds))
-            self._exchanges.add(task)
-            task.add_done_callback(self._exchanges.discard)
+        for group in _split_into_messages(waiting):
+            task = asyncio.get_running_loop().create_task(self._send_and_distribute(group, timeout_seconds))
+            self._send_tasks.add(task)
+            task.add_done_callback(self._send_tasks.discard)
 
-    async def _exchange(self, part: list[_Asked], timeout_seconds: float) -> None:
-        """Send one message, and give each caller its answers; skip callers that have stopped waiting."""
+    async def _send_and_distribute(self, group: list[_PendingBatch], timeout_seconds: float) -> None:
+        """Send one message, and give each caller its responses; skip callers that have stopped waiting."""
         try:
-            reply: BatchReply = await self._api.ask(BatchRequest(_merged(part)), timeout=timeout_seconds)
+            reply: BatchReply = await self._api.ask(BatchRequest(_merge_batches(group)), timeout=timeout_seconds)
         except asyncio.CancelledError:
-            for _, answer in part:
-                answer.cancel()
+            for _, future in group:
+                future.cancel()
             raise
         except Exception as failure:
-            for _, answer in part:
-                if not answer.done():
-                    answer.set_exception(failure)
+            for _, future in group:
+                if not future.done():
+                    future.set_exception(failure)
             return
-        following = chain.from_iterable(reply.replies)
-        for batch, answer in part:
-            responses = list(islice(following, len(batch.requests)))
-            if not answer.done():
-                answer.set_result(responses)
+        remaining = chain.from_iterable(reply.replies)
+        for batch, future in group:
+            responses = list(islice(remaining, len(batch.requests)))
+            if not future.done():
+                future.set_result(responses)
 
 
-def _merged(part: list[_Asked]) -> list[Batch]:
+def _merge_batches(group: list[_PendingBatch]) -> list[Batch]:
     """Merge consecutive batches of the same client, so that the server authorizes what they have in common once."""
     merged: list[Batch] = []
-    for batch, _ in part:
+    for batch, _ in group:
         if merged and merged[-1].identity is batch.identity and merged[-1].actor == batch.actor:
             merged[-1].requests.extend(batch.requests)
         else:
@@ -82,16 +82,16 @@ def _merged(part: list[_Asked]) -> list[Batch]:
     return merged
 
 
-def _parts(waiting: list[_Asked]) -> Iterator[list[_Asked]]:
+def _split_into_messages(waiting: list[_PendingBatch]) -> Iterator[list[_PendingBatch]]:
     """Split the waiting batches, in order, into groups of at most ``MAX_BATCH_REQUESTS`` requests."""
-    part: list[_Asked] = []
+    group: list[_PendingBatch] = []
     size = 0
-    for asked in waiting:
-        more = len(asked[0].requests)
-        if part and size + more > MAX_BATCH_REQUESTS:
-            yield part
-            part, size = [], 0
-        part.append(asked)
-        size += more
-    if part:
-        yield part
+    for pending in waiting:
+        request_count = len(pending[0].requests)
+        if group and size + request_count > MAX_BATCH_REQUESTS:
+            yield group
+            group, size = [], 0
+        group.append(pending)
+        size += request_count
+    if group:
+        yield group

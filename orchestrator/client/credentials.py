@@ -10,10 +10,10 @@ import tempfile
 from base64 import b64encode
 from pathlib import Path
 
-from orchestrator.client.kubeconfig import Access
+from orchestrator.client.kubeconfig import ClusterAccess
 
 
-def build_authorization_headers(access: Access) -> dict[str, str]:
+def build_authorization_headers(access: ClusterAccess) -> dict[str, str]:
     """The header with the bearer token or the password, if any. Raises ``OSError`` for an unreadable token file."""
     token = Path(access.token_file).read_text().strip() if access.token_file else access.token
     if token:
@@ -24,7 +24,7 @@ def build_authorization_headers(access: Access) -> dict[str, str]:
     return {}
 
 
-def create_tls_context(access: Access) -> ssl.SSLContext | None:
+def create_tls_context(access: ClusterAccess) -> ssl.SSLContext | None:
     """A context that verifies the server and presents the client certificate, or None if the server uses plain HTTP."""
     if access.server.lower().startswith("http:"):
         return None

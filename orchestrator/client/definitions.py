@@ -8,7 +8,7 @@ from orchestrator.client.kinds import Kind
 from orchestrator.client.view import View
 
 
-class Names(msgspec.Struct, frozen=True, omit_defaults=True):
+class DefinitionNames(msgspec.Struct, frozen=True, omit_defaults=True):
     plural: str = ""
     singular: str = ""
     kind: str = ""
@@ -17,13 +17,13 @@ class Names(msgspec.Struct, frozen=True, omit_defaults=True):
     categories: tuple[str, ...] | None = None
 
 
-class Version(msgspec.Struct, frozen=True):
+class DefinitionVersion(msgspec.Struct, frozen=True):
     name: str = ""
     served: bool = False
     storage: bool = False
 
 
-class Condition(msgspec.Struct, frozen=True):
+class DefinitionCondition(msgspec.Struct, frozen=True):
     type: str = ""
     status: str = ""
 
@@ -31,32 +31,32 @@ class Condition(msgspec.Struct, frozen=True):
 class _Spec(msgspec.Struct, frozen=True):
     group: str = ""
     scope: str = ""
-    names: Names = Names()
-    versions: tuple[Version, ...] = ()
+    names: DefinitionNames = DefinitionNames()
+    versions: tuple[DefinitionVersion, ...] = ()
 
 
 class _Status(msgspec.Struct, frozen=True):
-    conditions: tuple[Condition, ...] | None = None
-    acceptedNames: Names = Names()
+    conditions: tuple[DefinitionCondition, ...] | None = None
+    acceptedNames: DefinitionNames = DefinitionNames()
     storedVersions: tuple[str, ...] | None = None
 
 
-class _Rest(msgspec.Struct, frozen=True):
+class _DefinitionBody(msgspec.Struct, frozen=True):
     spec: _Spec = _Spec()
 
 
-_decode_rest = msgspec.msgpack.Decoder(_Rest).decode
+_decode_rest = msgspec.msgpack.Decoder(_DefinitionBody).decode
 _decode_status = msgspec.msgpack.Decoder(_Status).decode
 
 
-class Definition(msgspec.Struct, frozen=True):
+class DefinitionSummary(msgspec.Struct, frozen=True):
     """A summary of one CustomResourceDefinition. ``accepted`` are the names under which its kinds are served."""
 
     group: str
-    names: Names
-    accepted: Names
+    names: DefinitionNames
+    accepted: DefinitionNames
     namespaced: bool
-    versions: tuple[Version, ...]
+    versions: tuple[DefinitionVersion, ...]
     stored: tuple[str, ...]
     """The versions in which objects may be stored."""
     holds: frozenset[str]
@@ -65,31 +65,32 @@ class Definition(msgspec.Struct, frozen=True):
     @property
     def kind(self) -> Kind:
         """The kind in its storage version, or in a served version if the storage version is not served."""
-        chosen = max(self.versions, key=lambda each: (each.served, each.storage), default=Version())
+        chosen = max(self.versions, key=lambda version: (version.served, version.storage), default=DefinitionVersion())
         names = self.accepted if self.accepted.plural and self.accepted.kind else self.names
         return Kind(self.group, chosen.name, names.plural, names.kind, self.namespaced)
 
     def serves(self, kind: Kind) -> bool:
         """Whether ``kind`` is the kind that this definition declares, in any served version."""
         return any(
-            each.served and msgspec.structs.replace(self.kind, version=each.name) == kind for each in self.versions
+            version.served and msgspec.structs.replace(self.kind, version=version.name) == kind
+            for version in self.versions
         )
 
 
-def definition_of(view: View) -> Definition:
+def get_definition_summary(view: View) -> DefinitionSummary:
     """The summary of the CustomResourceDefinition in ``view``, decoded once for each view."""
-    return view.facts(_decoded)
+    return view.facts(_decode_definition)
 
 
-def _decoded(view: View) -> Definition:
+def _decode_definition(view: View) -> DefinitionSummary:
     spec = _decode_rest(view.encoded.rest).spec
     status = _decode_status(view.encoded.status) if view.encoded.status else _Status()
-    return Definition(
+    return DefinitionSummary(
         spec.group,
         spec.names,
         status.acceptedNames,
         spec.scope == "Namespaced",
         spec.versions,
         status.storedVersions or (),
-        frozenset(each.type for each in status.conditions or () if each.status == "True"),
+        frozenset(condition.type for condition in status.conditions or () if condition.status == "True"),
     )

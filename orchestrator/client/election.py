@@ -28,24 +28,24 @@ RELEASE_SECONDS = 2.0
 """The timeout for releasing the lease on stop. A release saves the next leader from waiting for it to expire."""
 
 
-class Attempt(Tell, wire_name="orchestrator.client.election.Attempt"):
+class TryAcquire(Tell, wire_name="orchestrator.client.election.Attempt"):
     """Try to acquire or renew the lease."""
 
 
-class Outcome(Tell, wire_name="orchestrator.client.election.Outcome"):
+class AttemptResult(Tell, wire_name="orchestrator.client.election.Outcome"):
     """The result of the attempt that began at ``asked``. ``held`` is None if the API server did not answer."""
 
     asked: float
     held: bool | None
 
 
-class Expire(Tell, wire_name="orchestrator.client.election.Expire"):
+class RenewDeadline(Tell, wire_name="orchestrator.client.election.Expire"):
     """Stop leading, unless the lease was renewed again after ``renewed``."""
 
     renewed: float
 
 
-class Election(Actor):
+class LeaderElector(Actor):
     """Runs the child actor ``spec`` only while ``identity`` holds the lease ``namespace/name``."""
 
     def __init__(self, client: Client, namespace: str, name: str, identity: str, spec: ChildSpec) -> None:
@@ -55,24 +55,24 @@ class Election(Actor):
         self._identity = identity
         self._spec = spec
         self._child: Ref[Never] | None = None
-        self._renewed = 0.0
-        self._seen: tuple[str, str] = ("", "")
-        """The holder and renewal time last read; ``_seen_at`` is when they first appeared, on our clock."""
-        self._seen_at = 0.0
+        self._renewed_at = 0.0
+        self._observed_record: tuple[str, str] = ("", "")
+        """The holder and renewal time last read; ``_observed_at`` is when they first appeared, on our clock."""
+        self._observed_at = 0.0
 
     async def start(self) -> None:
-        self.context.ref.tell_nowait(Attempt())
+        self.context.ref.tell_nowait(TryAcquire())
 
-    async def receive(self, message: Attempt | Outcome | Expire) -> None:
+    async def receive(self, message: TryAcquire | AttemptResult | RenewDeadline) -> None:
         match message:
-            case Attempt():
+            case TryAcquire():
                 # The attempt runs in a task, so that an unresponsive server cannot keep a leader from stepping down.
-                self.context.task(self._attempt(self.context.clock.monotonic()), "attempt")
-            case Outcome(asked=asked, held=held):
-                await self._concluded(asked, held)
-            case Expire(renewed=renewed):
-                if renewed == self._renewed:
-                    await self._follow(False)
+                self.context.task(self._run_attempt(self.context.clock.monotonic()), "attempt")
+            case AttemptResult(asked=started_at, held=acquired):
+                await self._handle_attempt_result(started_at, acquired)
+            case RenewDeadline(renewed=renewed):
+                if renewed == self._renewed_at:
+                    await self._set_leading(False)
             case _:
                 assert_never(message)
 
@@ -80,61 +80,65 @@ class Election(Actor):
         if self._child is None:
             return
         try:
-            await asyncio.wait_for(self._release(), RELEASE_SECONDS)
+            await asyncio.wait_for(self._release_lease(), RELEASE_SECONDS)
         except TimeoutError:
             return  # If the release times out, the lease expires by itself.
 
     @property
-    def leading(self) -> bool:
+    def is_leader(self) -> bool:
         return self._child is not None
 
-    async def _attempt(self, asked: float) -> None:
-        held: bool | None = None
+    async def _run_attempt(self, started_at: float) -> None:
+        acquired: bool | None = None
         try:
-            held = await self._acquire(asked)
+            acquired = await self._acquire_or_renew(started_at)
         except (StatusError, TransportError) as failure:
             self.context.log.info("lease not written", lease=self._name, reason=str(failure))
-        await self.context.ref.tell(Outcome(asked, held))
+        await self.context.ref.tell(AttemptResult(started_at, acquired))
 
-    async def _concluded(self, asked: float, held: bool | None) -> None:
-        late = self.context.clock.monotonic() - asked
-        if held and late < RENEW_SECONDS:
-            self._renewed = asked
-            self.context.send_after(RENEW_SECONDS - late, Expire(asked))
-            await self._follow(True)
-        elif held is False:
-            await self._follow(False)
-        source = self.context.random.random()
-        self.context.send_after(RETRY_SECONDS * (1.0 if self.leading else 1.0 + 0.2 * source), Attempt())
+    async def _handle_attempt_result(self, started_at: float, acquired: bool | None) -> None:
+        elapsed = self.context.clock.monotonic() - started_at
+        if acquired and elapsed < RENEW_SECONDS:
+            self._renewed_at = started_at
+            self.context.send_after(RENEW_SECONDS - elapsed, RenewDeadline(started_at))
+            await self._set_leading(True)
+        elif acquired is False:
+            await self._set_leading(False)
+        jitter = self.context.random.random()
+        self.context.send_after(RETRY_SECONDS * (1.0 if self.is_leader else 1.0 + 0.2 * jitter), TryAcquire())
 
-    async def _follow(self, held: bool) -> None:
-        if held and self._child is None:
+    async def _set_leading(self, is_leader: bool) -> None:
+        if is_leader and self._child is None:
             self._child = await self.context.spawn(self._spec, name="leader")
-        elif not held and self._child is not None:
+        elif not is_leader and self._child is not None:
             child, self._child = self._child, None
             await self.context.stop_child(child)
 
-    async def _acquire(self, now: float) -> bool:
+    async def _acquire_or_renew(self, now: float) -> bool:
         try:
             lease = await self._client.get(LEASES, self._name, self._namespace)
-        except StatusError as refused:
-            if refused.code != 404:
+        except StatusError as error:
+            if error.code != 404:
                 raise
-            await self._client.create(LEASES, self._lease({}, transitions=0))
+            await self._client.create(LEASES, self._build_lease({}, transitions=0))
             return True
         spec: Object = lease.get("spec") or {}
         holder = spec.get("holderIdentity") or ""
-        if (holder, spec.get("renewTime", "")) != self._seen:
+        if (holder, spec.get("renewTime", "")) != self._observed_record:
             # Count from the reply, not from the request: during a slow request the holder may have renewed.
-            self._seen = (holder, spec.get("renewTime", ""))
-            self._seen_at = self.context.clock.monotonic()
-        if holder not in ("", self._identity) and now - self._seen_at < spec.get("leaseDurationSeconds", LEASE_SECONDS):
+            self._observed_record = (holder, spec.get("renewTime", ""))
+            self._observed_at = self.context.clock.monotonic()
+        if holder not in ("", self._identity) and now - self._observed_at < spec.get(
+            "leaseDurationSeconds", LEASE_SECONDS
+        ):
             return False
         transitions = spec.get("leaseTransitions", 0) + (holder != self._identity)
-        await self._client.update(LEASES, {**self._lease(spec, transitions=transitions), "metadata": lease["metadata"]})
+        await self._client.update(
+            LEASES, {**self._build_lease(spec, transitions=transitions), "metadata": lease["metadata"]}
+        )
         return True
 
-    async def _release(self) -> None:
+    async def _release_lease(self) -> None:
         """Give the lease up, so that another candidate can lead at once."""
         try:
             lease = await self._client.get(LEASES, self._name, self._namespace)
@@ -145,9 +149,9 @@ class Election(Actor):
         except (StatusError, TransportError):
             return
 
-    def _lease(self, spec: Object, *, transitions: int) -> Object:
+    def _build_lease(self, spec: Object, *, transitions: int) -> Object:
         now = rfc3339_micro(self.context.clock.time())
-        same = spec.get("holderIdentity") == self._identity
+        already_holder = spec.get("holderIdentity") == self._identity
         return {
             "apiVersion": LEASES.api_version,
             "kind": LEASES.kind,
@@ -155,7 +159,7 @@ class Election(Actor):
             "spec": {
                 "holderIdentity": self._identity,
                 "leaseDurationSeconds": int(LEASE_SECONDS),
-                "acquireTime": spec.get("acquireTime", now) if same else now,
+                "acquireTime": spec.get("acquireTime", now) if already_holder else now,
                 "renewTime": now,
                 "leaseTransitions": transitions,
             },

@@ -1,4 +1,4 @@
-"""Errors of a client, apart from ``StatusError``, which is the API server's own refusal."""
+"""Errors of a client, apart from ``StatusError``, which is the API server's own error response."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """The transport over the Kubernetes HTTP API with JSON, which works with any Kubernetes cluster.
 
-A batch becomes individual requests, up to ``CONCURRENT`` at a time. For each watch a task reads the HTTP stream and
-sends the subscriber the same frames as the mailbox transport.
+A batch becomes individual requests, up to ``MAX_CONCURRENT_REQUESTS`` at a time. For each watch a task reads the HTTP
+stream and sends the subscriber the same frames as the mailbox transport.
 """
 
 from __future__ import annotations
@@ -21,13 +21,13 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, decode_part, encode, encode_part
 from orchestrator.client.credentials import build_authorization_headers, create_tls_context, load_client_certificate
 from orchestrator.client.errors import TransportError
-from orchestrator.client.kubeconfig import Access
+from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.protocol import ClientRequest, Options, Request, Response, Target, Verb
 from orchestrator.store.protocol import Changes, Event, Refusal, Value, WatchEnded, WatchFrame
 
 REQUEST_SECONDS = 60.0
 """Timeout of one request."""
-CONCURRENT = 32
+MAX_CONCURRENT_REQUESTS = 32
 """The most requests of one batch that run at once."""
 MAX_LINE_BYTES = 8 * 2**20
 """Largest event of a watch. Kubernetes objects are far smaller."""
@@ -41,9 +41,9 @@ METHODS = {
     Verb.DELETE: "DELETE",
     Verb.DELETECOLLECTION: "DELETE",
 }
-READS = (Verb.GET, Verb.LIST)
-NOT_SENT = (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError)
-GONE = 503
+READ_VERBS = (Verb.GET, Verb.LIST)
+NOT_SENT_ERRORS = (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError)
+UNAVAILABLE = 503
 """HTTP code of a server that cannot reach its store or is stopping. Later requests go to another server."""
 NO_TIMEOUT = aiohttp.ClientTimeout(total=None, sock_connect=REQUEST_SECONDS)
 
@@ -75,16 +75,16 @@ class HttpTransport:
     fails, since it may have been applied. The owner must ``close`` the transport, which holds connections and tasks.
     """
 
-    def __init__(self, access: Access, *, timeout_seconds: float = REQUEST_SECONDS) -> None:
+    def __init__(self, access: ClusterAccess, *, timeout_seconds: float = REQUEST_SECONDS) -> None:
         self._access = access
         self._timeout = aiohttp.ClientTimeout(total=timeout_seconds)
         self._session: aiohttp.ClientSession | None = None
         self._tls: ssl.SSLContext | None = None
         self._watches: dict[int, asyncio.Task[None]] = {}
-        self._count = 0
+        self._last_watch_id = 0
 
     @property
-    def access(self) -> Access:
+    def access(self) -> ClusterAccess:
         """The current server and credentials. ``access.server`` is tried first."""
         return self._access
 
@@ -97,73 +97,77 @@ class HttpTransport:
         return True
 
     async def request(self, request: Request) -> Response:
-        return await self._somewhere(
-            str(request.verb), request.verb in READS, lambda access: self._ask(access, request)
+        return await self._call_with_failover(
+            str(request.verb), request.verb in READ_VERBS, lambda access: self._send_request(access, request)
         )
 
-    async def _ask(self, access: Access, request: Request) -> Response:
-        async with self._open().request(
+    async def _send_request(self, access: ClusterAccess, request: Request) -> Response:
+        async with self._get_session().request(
             METHODS[request.verb],
-            access.server + path(request.target) + query(request.options),
-            data=body(request),
-            headers=self._headers(request),
+            access.server + build_url_path(request.target) + build_query_string(request.options),
+            data=build_request_body(request),
+            headers=self._build_headers(request),
             timeout=self._timeout,
-        ) as answer:
-            if answer.status == GONE:
-                self._leave(access)
-            return _response(answer.status, await answer.read(), request)
+        ) as response:
+            if response.status == UNAVAILABLE:
+                self._switch_server(access)
+            return _parse_response(response.status, await response.read(), request)
 
-    async def _somewhere(self, what: str, safe: bool, ask: Callable[[Access], Awaitable[R]]) -> R:
+    async def _call_with_failover(self, operation: str, safe: bool, send: Callable[[ClusterAccess], Awaitable[R]]) -> R:
         """Try the servers in turn. ``safe`` says that the request may be repeated. Raises ``TransportError``."""
-        for left in reversed(range(1 + len(self._access.others))):
+        for remaining in reversed(range(1 + len(self._access.others))):
             access = self._access
             try:
-                return await ask(access)
+                return await send(access)
             except (aiohttp.ClientError, TimeoutError, OSError) as failure:
-                self._leave(access)
-                if not left or not (safe or isinstance(failure, NOT_SENT)):
-                    raise TransportError(what, f"{type(failure).__name__}: {failure}") from failure
+                self._switch_server(access)
+                if not remaining or not (safe or isinstance(failure, NOT_SENT_ERRORS)):
+                    raise TransportError(operation, f"{type(failure).__name__}: {failure}") from failure
         raise AssertionError("the last server's failure was raised")
 
-    def _leave(self, access: Access) -> None:
+    def _switch_server(self, access: ClusterAccess) -> None:
         """Switch to the next server, unless a concurrent request already did."""
         if self._access is access:
-            self._access = access.next()
+            self._access = access.rotate_servers()
 
     async def batch(self, requests: list[Request]) -> list[Response]:
         """Send each request separately, starting them in order. If one gets no reply, the whole batch raises."""
-        limit = asyncio.Semaphore(CONCURRENT)
+        limit = asyncio.Semaphore(MAX_CONCURRENT_REQUESTS)
 
-        async def one(request: Request) -> Response:
+        async def send_with_limit(request: Request) -> Response:
             async with limit:
                 return await self.request(request)
 
-        return list(await asyncio.gather(*(one(request) for request in requests)))
+        return list(await asyncio.gather(*(send_with_limit(request) for request in requests)))
 
     async def watch(self, request: Request, subscriber: Ref[WatchFrame], tag: str) -> HttpSubscription:
-        answer = await self._somewhere("watch", True, lambda access: self._stream(access, request))
-        if answer.status >= 400:
-            refused = _decoded(await answer.read(), answer.status)
-            answer.release()
-            raise errors.from_status(refused)
-        self._count += 1
-        number = self._count
-        task = asyncio.create_task(self._read(answer, request.target, subscriber, number, tag), name=f"watch {number}")
+        response = await self._call_with_failover(
+            "watch", True, lambda access: self._open_watch_stream(access, request)
+        )
+        if response.status >= 400:
+            status = _decode_json_body(await response.read(), response.status)
+            response.release()
+            raise errors.from_status(status)
+        self._last_watch_id += 1
+        number = self._last_watch_id
+        task = asyncio.create_task(
+            self._forward_watch_events(response, request.target, subscriber, number, tag), name=f"watch {number}"
+        )
         self._watches[number] = task
         task.add_done_callback(lambda _: self._watches.pop(number, None))
         return HttpSubscription(number, task)
 
-    async def _stream(self, access: Access, request: Request) -> aiohttp.ClientResponse:
-        url = access.server + path(request.target) + query(request.options, watch=True)
-        return await self._open().get(url, headers=self._headers(request), timeout=NO_TIMEOUT)
+    async def _open_watch_stream(self, access: ClusterAccess, request: Request) -> aiohttp.ClientResponse:
+        url = access.server + build_url_path(request.target) + build_query_string(request.options, watch=True)
+        return await self._get_session().get(url, headers=self._build_headers(request), timeout=NO_TIMEOUT)
 
-    async def lines(self, request: Request) -> AsyncIterator[list[bytes]]:
+    async def iter_watch_lines(self, request: Request) -> AsyncIterator[list[bytes]]:
         """The raw lines of a watch, one JSON document each, in lists of those that arrived together."""
-        async with await self._stream(self._access, request) as answer:
-            if answer.status >= 400:
-                raise errors.from_status(_decoded(await answer.read(), answer.status))
-            async for found in _arrived(answer):
-                yield found
+        async with await self._open_watch_stream(self._access, request) as response:
+            if response.status >= 400:
+                raise errors.from_status(_decode_json_body(await response.read(), response.status))
+            async for chunk_lines in _iter_line_batches(response):
+                yield chunk_lines
 
     async def close(self) -> None:
         tasks = list(self._watches.values())
@@ -174,20 +178,20 @@ class HttpTransport:
             await self._session.close()
             self._session = None
 
-    def renew(self, certificate: bytes, key: bytes) -> None:
+    def renew_certificate(self, certificate: bytes, key: bytes) -> None:
         """Use another client certificate for new connections. Open ones keep theirs."""
         self._access = msgspec.structs.replace(self._access, certificate=certificate, key=key)
         if self._tls is not None:
             load_client_certificate(self._tls, certificate, key)
 
-    def _open(self) -> aiohttp.ClientSession:
+    def _get_session(self) -> aiohttp.ClientSession:
         if self._session is None:
             self._tls = create_tls_context(self._access)
             connector = aiohttp.TCPConnector(ssl=self._tls or False, limit=0)
             self._session = aiohttp.ClientSession(connector=connector, read_bufsize=2**18)
         return self._session
 
-    def _headers(self, request: Request) -> dict[str, str]:
+    def _build_headers(self, request: Request) -> dict[str, str]:
         headers = {"Accept": "application/json"}
         if request.verb == Verb.PATCH and request.patch_type is not None:
             headers["Content-Type"] = f"application/{request.patch_type}"
@@ -195,14 +199,14 @@ class HttpTransport:
             headers["Content-Type"] = "application/json"
         return headers | build_authorization_headers(self._access)
 
-    async def _read(
-        self, answer: aiohttp.ClientResponse, target: Target, subscriber: Ref[WatchFrame], number: int, tag: str
+    async def _forward_watch_events(
+        self, response: aiohttp.ClientResponse, target: Target, subscriber: Ref[WatchFrame], number: int, tag: str
     ) -> None:
         """Send the subscriber the events of the stream until it ends; those that arrive together make one frame."""
         reason, message = Refusal.STOPPED, "the server ended the stream"
         try:
-            async for lines in _arrived(answer):
-                frame, ended = _frame(lines, target, number, tag)
+            async for lines in _iter_line_batches(response):
+                frame, ended = _parse_watch_frame(lines, target, number, tag)
                 await subscriber.tell(frame)
                 if ended is not None:
                     reason, message = ended
@@ -210,14 +214,14 @@ class HttpTransport:
         except (aiohttp.ClientError, TimeoutError, OSError, ValueError) as failure:
             message = f"{type(failure).__name__}: {failure}"
         finally:
-            answer.close()
+            response.close()
         subscriber.tell_nowait(WatchEnded(number, tag, reason, message))
 
 
-async def _arrived(answer: aiohttp.ClientResponse) -> AsyncIterator[list[bytes]]:
+async def _iter_line_batches(response: aiohttp.ClientResponse) -> AsyncIterator[list[bytes]]:
     """Yield the complete lines that have arrived."""
     rest = b""
-    async for chunk in answer.content.iter_any():
+    async for chunk in response.content.iter_any():
         *lines, rest = (rest + chunk).split(b"\n")
         if len(rest) > MAX_LINE_BYTES:
             raise ValueError(f"expected an event of at most {MAX_LINE_BYTES} bytes, found a longer line")
@@ -226,41 +230,43 @@ async def _arrived(answer: aiohttp.ClientResponse) -> AsyncIterator[list[bytes]]
             yield lines
 
 
-Ended = tuple[Refusal, str]
+WatchEndReason = tuple[Refusal, str]
 
 
-def _frame(lines: list[bytes], target: Target, number: int, tag: str) -> tuple[Changes, Ended | None]:
+def _parse_watch_frame(
+    lines: list[bytes], target: Target, number: int, tag: str
+) -> tuple[Changes, WatchEndReason | None]:
     """The events of these lines, and the reason for the end of the watch if one of them is an error."""
     events: list[Event] = []
-    ended: Ended | None = None
+    end_reason: WatchEndReason | None = None
     revision = 0
     for line in lines:
         entry = orjson.loads(line)
         obj = entry["object"]
         if entry["type"] == "ERROR":
-            gone = Refusal.COMPACTED if obj.get("code") == 410 else Refusal.STOPPED
-            ended = gone, obj.get("message", "")
+            reason = Refusal.COMPACTED if obj.get("code") == 410 else Refusal.STOPPED
+            end_reason = reason, obj.get("message", "")
             break
-        revision = max(revision, _revision(obj))
+        revision = max(revision, _read_revision(obj))
         if entry["type"] != "BOOKMARK":
-            events.append(_event(entry["type"], obj, target))
-    return Changes.of(number, tag, revision, events), ended
+            events.append(_build_watch_event(entry["type"], obj, target))
+    return Changes.of(number, tag, revision, events), end_reason
 
 
-def _event(type: str, obj: Object, target: Target) -> Event:
-    revision = _revision(obj)
+def _build_watch_event(event_type: str, obj: Object, target: Target) -> Event:
+    revision = _read_revision(obj)
     metadata = obj["metadata"]
-    place = f"{metadata['namespace']}/" if metadata.get("namespace") else ""
-    key = f"{target.group or 'core'}/{target.resource}/{place}{metadata['name']}"
-    return Event(type == "DELETED", type == "ADDED", Value(key, encode(obj).parts(), revision, 0, 0))
+    namespace_prefix = f"{metadata['namespace']}/" if metadata.get("namespace") else ""
+    key = f"{target.group or 'core'}/{target.resource}/{namespace_prefix}{metadata['name']}"
+    return Event(event_type == "DELETED", event_type == "ADDED", Value(key, encode(obj).parts(), revision, 0, 0))
 
 
-def _revision(obj: Object) -> int:
+def _read_revision(obj: Object) -> int:
     text = (obj.get("metadata") or {}).get("resourceVersion") or "0"
     return int(text) if text.isdigit() else 0
 
 
-def path(target: Target) -> str:
+def build_url_path(target: Target) -> str:
     """The URL path, such as ``/apis/apps/v1/namespaces/default/deployments/web/scale``."""
     parts = ["/api" if not target.group else f"/apis/{target.group}", target.version]
     if target.namespace:
@@ -269,9 +275,9 @@ def path(target: Target) -> str:
     return "/".join(parts)
 
 
-def query(options: Options, *, watch: bool = False) -> str:
+def build_query_string(options: Options, *, watch: bool = False) -> str:
     """The query string with its question mark, or "" if there are no parameters."""
-    found: dict[str, str | int] = {
+    parameters: dict[str, str | int] = {
         "labelSelector": options.label_selector,
         "fieldSelector": options.field_selector,
         "limit": options.limit,
@@ -287,55 +293,55 @@ def query(options: Options, *, watch: bool = False) -> str:
         "force": "true" if options.force else "",
         "watch": "true" if watch else "",
     }
-    text = urlencode({name: value for name, value in found.items() if value})
+    text = urlencode({name: value for name, value in parameters.items() if value})
     return f"?{text}" if text else ""
 
 
-def body(request: Request) -> bytes | None:
+def build_request_body(request: Request) -> bytes | None:
     """The JSON body. For a delete it is ``DeleteOptions``."""
     if request.verb in (Verb.DELETE, Verb.DELETECOLLECTION):
-        return orjson.dumps(_delete_options(request.options))
+        return orjson.dumps(_build_delete_options(request.options))
     if not request.body:
         return None
     return orjson.dumps(decode_part(request.body))
 
 
-def _delete_options(options: Options) -> Object:
-    made: Object = {"apiVersion": "v1", "kind": "DeleteOptions"}
+def _build_delete_options(options: Options) -> Object:
+    document: Object = {"apiVersion": "v1", "kind": "DeleteOptions"}
     if options.grace_period_seconds is not None:
-        made["gracePeriodSeconds"] = options.grace_period_seconds
+        document["gracePeriodSeconds"] = options.grace_period_seconds
     if options.propagation_policy:
-        made["propagationPolicy"] = options.propagation_policy
-    wanted = {"uid": options.precondition_uid, "resourceVersion": options.precondition_resource_version}
-    if conditions := {name: value for name, value in wanted.items() if value}:
-        made["preconditions"] = conditions
-    return made
+        document["propagationPolicy"] = options.propagation_policy
+    preconditions = {"uid": options.precondition_uid, "resourceVersion": options.precondition_resource_version}
+    if conditions := {name: value for name, value in preconditions.items() if value}:
+        document["preconditions"] = conditions
+    return document
 
 
-def _decoded(content: bytes, code: int) -> Object:
+def _decode_json_body(content: bytes, code: int) -> Object:
     """The decoded JSON, or a ``Status`` if a proxy or a broken server sent something else."""
     try:
-        found = orjson.loads(content)
+        document = orjson.loads(content)
     except orjson.JSONDecodeError:
-        found = None
-    if isinstance(found, dict):
-        return found
+        document = None
+    if isinstance(document, dict):
+        return document
     text = content[:200].decode(errors="replace")
     return errors.status(code, "InternalError", f"expected JSON from the server, found {text!r}").status
 
 
-def _response(code: int, content: bytes, request: Request) -> Response:
-    obj = _decoded(content, code)
+def _parse_response(code: int, content: bytes, request: Request) -> Response:
+    obj = _decode_json_body(content, code)
     if code >= 400:
         return Response(code, body=encode_part(obj))
     meta = obj.get("metadata") or {}
     if request.verb == Verb.LIST:
-        revision = _revision(obj)
-        shared = {"apiVersion": obj.get("apiVersion", ""), "kind": obj.get("kind", "").removesuffix("List")}
-        items = [encode({**shared, **item}, _revision(item)) for item in obj.get("items") or ()]
+        revision = _read_revision(obj)
+        type_meta = {"apiVersion": obj.get("apiVersion", ""), "kind": obj.get("kind", "").removesuffix("List")}
+        items = [encode({**type_meta, **item}, _read_revision(item)) for item in obj.get("items") or ()]
         token, remaining = meta.get("continue", ""), meta.get("remainingItemCount")
         return Response(code, revision, items=items, continue_token=token, remaining=remaining)
     if obj.get("kind") == "Status" or not meta.get("uid"):
-        return Response(code, _revision(obj), body=encode_part(obj))
-    revision = _revision(obj)
+        return Response(code, _read_revision(obj), body=encode_part(obj))
+    revision = _read_revision(obj)
     return Response(code, revision, encode(obj, revision))

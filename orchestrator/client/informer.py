@@ -11,12 +11,12 @@ from collections.abc import Sequence
 from typing import Any
 
 from actors import Tell
-from orchestrator.apimachinery.encoded import Encoded
-from orchestrator.apimachinery.interned import interned_at
+from orchestrator.apimachinery.encoded import EncodedObject
+from orchestrator.apimachinery.interned import intern_revision
 from orchestrator.client.cache import Change, MutableCache
 from orchestrator.client.client import Client, Listing
-from orchestrator.client.messages import Hasten, InformerRequest, Subscribed, Synced
-from orchestrator.client.reflector import Query, Reflector, ReflectorMessage
+from orchestrator.client.messages import InformerRequest, RequestProgress, Subscribed, WaitForSync
+from orchestrator.client.reflector import Reflector, ReflectorMessage, WatchQuery
 from orchestrator.client.subscription import Subscriptions
 from orchestrator.store.protocol import Changes, Event
 
@@ -28,7 +28,7 @@ It doubles from ``RETRY_FLUSH_SECONDS``.
 """
 
 
-class Flush(Tell, wire_name="orchestrator.client.informer.Flush"):
+class RetryFlush(Tell, wire_name="orchestrator.client.informer.Flush"):
     """Notify the subscribers whose mailbox was full."""
 
 
@@ -39,83 +39,83 @@ class Informer(Reflector):
         super().__init__(client)
         self._cache = cache
         self._subscriptions = subscriptions
-        self._hastened = False
+        self._progress_requested = False
         """Whether a progress frame was requested and no frame has arrived since."""
-        self._flushing = False
-        self._patience = RETRY_FLUSH_SECONDS
-        self._waiting: list[asyncio.Future[int]] = []
+        self._flush_scheduled = False
+        self._flush_retry_delay = RETRY_FLUSH_SECONDS
+        self._sync_waiters: list[asyncio.Future[int]] = []
 
-    async def receive(self, message: InformerRequest | Flush | ReflectorMessage) -> Any:
+    async def receive(self, message: InformerRequest | RetryFlush | ReflectorMessage) -> Any:
         match message:
             case Changes():
-                await self._changes(message)
+                await self._handle_watch_frame(message)
             case Subscribed():
-                self._flush()
-            case Flush():
-                self._flushing = False
-                self._flush()
-            case Hasten():
-                await self._check_silence()
-                self._hastened = True
-                await self._ask_progress()
-            case Synced():
-                return self.context.later(self._synced())
+                self._flush_notifications()
+            case RetryFlush():
+                self._flush_scheduled = False
+                self._flush_notifications()
+            case RequestProgress():
+                await self._reopen_if_silent()
+                self._progress_requested = True
+                await self._request_progress()
+            case WaitForSync():
+                return self.context.later(self._wait_until_synced())
             case _:
                 await super().receive(message)
         return None
 
-    async def _ask_progress(self) -> None:
+    async def _request_progress(self) -> None:
         """Request a progress frame with the server's current revision, by granting a credit of 0."""
         if self._watch is not None:
             await self._watch.credit(0)
 
-    async def _open(self) -> None:
-        await super()._open()
-        if self._hastened:
-            await self._ask_progress()
+    async def _list_and_watch(self) -> None:
+        await super()._list_and_watch()
+        if self._progress_requested:
+            await self._request_progress()
 
-    def _query(self) -> Query:
-        return Query(self._cache.kind)
+    def _build_watch_query(self) -> WatchQuery:
+        return WatchQuery(self._cache.kind)
 
-    async def _replace(self, listing: Listing) -> None:
-        self._announce(self._cache.replace(listing.items, listing.revision))
-        for waiting in self._waiting:
+    async def _replace_objects(self, listing: Listing) -> None:
+        self._notify_subscribers(self._cache.replace(listing.items, listing.revision))
+        for waiting in self._sync_waiters:
             if not waiting.done():
                 waiting.set_result(listing.revision)
-        self._waiting.clear()
+        self._sync_waiters.clear()
 
-    def _apply(self, events: list[Event]) -> None:
-        self._hastened = False
-        changes = [change for change in map(self._change, events) if change is not None]
+    def _apply_watch_events(self, events: list[Event]) -> None:
+        self._progress_requested = False
+        changes = [change for change in map(self._apply_event, events) if change is not None]
         self._cache.revision = self._revision
         if changes:
-            self._announce(changes)
+            self._notify_subscribers(changes)
 
-    def _change(self, event: Event) -> Change | None:
+    def _apply_event(self, event: Event) -> Change | None:
         value = event.value
         key = value.key.split("/", 2)[2]
         if event.deleted:
             return self._cache.remove(key, value.mod_revision)
         before = self._cache.get_key(key)
-        held = () if before is None else before.encoded.parts()
-        metadata, status, rest = interned_at(value.mod_revision, value.parts, held)
-        return self._cache.put(Encoded(metadata, status, rest, value.mod_revision), before)
+        previous_parts = () if before is None else before.encoded.parts()
+        metadata, status, rest = intern_revision(value.mod_revision, value.parts, previous_parts)
+        return self._cache.put(EncodedObject(metadata, status, rest, value.mod_revision), before)
 
-    def _announce(self, changes: Sequence[Change]) -> None:
-        self._subscriptions.note(changes)
-        self._flush()
+    def _notify_subscribers(self, changes: Sequence[Change]) -> None:
+        self._subscriptions.record_changes(changes)
+        self._flush_notifications()
 
-    def _flush(self) -> None:
+    def _flush_notifications(self) -> None:
         if self._subscriptions.flush():
-            self._patience = RETRY_FLUSH_SECONDS
-        elif not self._flushing:
-            self._flushing = True
-            self.context.send_after(self._patience, Flush())
-            self._patience = min(self._patience * 2, RETRY_FLUSH_MAX_SECONDS)
+            self._flush_retry_delay = RETRY_FLUSH_SECONDS
+        elif not self._flush_scheduled:
+            self._flush_scheduled = True
+            self.context.send_after(self._flush_retry_delay, RetryFlush())
+            self._flush_retry_delay = min(self._flush_retry_delay * 2, RETRY_FLUSH_MAX_SECONDS)
 
-    async def _synced(self) -> int:
+    async def _wait_until_synced(self) -> int:
         if not self._cache.synced:
-            waiting: asyncio.Future[int] = asyncio.get_running_loop().create_future()
-            self._waiting.append(waiting)
-            await waiting
+            waiter: asyncio.Future[int] = asyncio.get_running_loop().create_future()
+            self._sync_waiters.append(waiter)
+            await waiter
         return self._cache.revision

@@ -11,10 +11,10 @@ from orchestrator.client.cache import Cache, CacheStatistics, Index, MutableCach
 from orchestrator.client.client import Client
 from orchestrator.client.informer import Informer
 from orchestrator.client.kinds import Kind
-from orchestrator.client.messages import Enqueue, Hasten, InformerRequest, Subscribed, Synced
+from orchestrator.client.messages import Enqueue, InformerRequest, RequestProgress, Subscribed, WaitForSync
 from orchestrator.client.subscription import Keys, Subscriptions
 
-Spawn = Callable[[Callable[[], Informer], str], Awaitable[Ref[InformerRequest]]]
+SpawnInformer = Callable[[Callable[[], Informer], str], Awaitable[Ref[InformerRequest]]]
 """Starts a supervised informer with a name. The composition root decides its parent."""
 
 
@@ -22,7 +22,7 @@ SYNC_SECONDS = 60.0
 """How long ``synced`` waits for the first list."""
 
 
-class _Feed(msgspec.Struct):
+class _InformerEntry(msgspec.Struct):
     cache: MutableCache
     subscriptions: Subscriptions
     informer: Ref[InformerRequest] | None = None
@@ -32,20 +32,20 @@ class _Feed(msgspec.Struct):
 class Informers:
     """The informers of a process. All components share this object and its caches, which they only read."""
 
-    def __init__(self, client: Client, spawn: Spawn) -> None:
+    def __init__(self, client: Client, spawn: SpawnInformer) -> None:
         self._client = client
         self._spawn = spawn
-        self._feeds: dict[Kind, _Feed] = {}
+        self._entries: dict[Kind, _InformerEntry] = {}
         self._subscribers: set[str] = set()
         """The paths of actors that have a subscription."""
 
     async def cache(self, kind: Kind, indexes: Mapping[str, Index] | None = None) -> Cache:
         """The cache of ``kind``, with ``indexes`` added to those of other callers. It may not be ``synced`` yet."""
-        feed = self._feed(kind)
+        feed = self._get_or_create_entry(kind)
         for name, function in (indexes or {}).items():
             feed.cache.add_index(name, function)
         if not feed.starting:
-            await self._start(feed)
+            await self._start_informer(feed)
         return feed.cache
 
     async def subscribe(self, kind: Kind, ref: Ref[Enqueue], keys: Keys, tag: str = "") -> Cache:
@@ -54,7 +54,7 @@ class Informers:
         A second subscription with the same ref and tag replaces the first, as after a restart.
         """
         cache = await self.cache(kind)
-        feed = self._feeds[kind]
+        feed = self._entries[kind]
         feed.subscriptions.add(ref, keys, tag)
         self._subscribers.add(ref.path)
         if feed.informer is not None:
@@ -64,16 +64,16 @@ class Informers:
     async def synced(self, kind: Kind, *, timeout_seconds: float = SYNC_SECONDS) -> Cache:
         """Wait until the first list of ``kind`` is complete and return the cache. Raises ``AskTimeout``."""
         cache = await self.cache(kind)
-        informer = self._feeds[kind].informer
+        informer = self._entries[kind].informer
         if not cache.synced and informer is not None:
-            await informer.ask(Synced(), timeout=timeout_seconds)
+            await informer.ask(WaitForSync(), timeout=timeout_seconds)
         return cache
 
     def hasten(self, kind: Kind) -> None:
         """Make the cache of ``kind`` catch up with the server's revision now, even if no object of the kind changes."""
-        feed = self._feeds.get(kind)
+        feed = self._entries.get(kind)
         if feed is not None and feed.informer is not None:
-            feed.informer.tell_nowait(Hasten())
+            feed.informer.tell_nowait(RequestProgress())
 
     def knows(self, ref: Ref[Enqueue]) -> bool:
         """Whether ``ref`` has a subscription. An actor that finds one while it starts has been restarted."""
@@ -81,36 +81,38 @@ class Informers:
 
     def unsubscribe(self, ref: Ref[Enqueue]) -> None:
         self._subscribers.discard(ref.path)
-        for feed in self._feeds.values():
+        for feed in self._entries.values():
             feed.subscriptions.remove(ref.path)
 
     def kinds(self) -> list[Kind]:
-        return list(self._feeds)
+        return list(self._entries)
 
     def verify(self) -> list[str]:
         """Compare the indexes of all caches with rebuilt ones. Returns the differences."""
-        return [fault for feed in self._feeds.values() for fault in feed.cache.verify()]
+        return [error for feed in self._entries.values() for error in feed.cache.verify()]
 
     def statistics(self) -> dict[str, CacheStatistics]:
-        return {kind.label: feed.cache.statistics() for kind, feed in self._feeds.items()}
+        return {kind.label: feed.cache.statistics() for kind, feed in self._entries.items()}
 
-    def _feed(self, kind: Kind) -> _Feed:
-        feed = self._feeds.get(kind)
-        if feed is None:
+    def _get_or_create_entry(self, kind: Kind) -> _InformerEntry:
+        entry = self._entries.get(kind)
+        if entry is None:
             cache = MutableCache(kind)
-            feed = self._feeds[kind] = _Feed(cache, Subscriptions(cache))
-        return feed
+            entry = self._entries[kind] = _InformerEntry(cache, Subscriptions(cache))
+        return entry
 
-    async def _start(self, feed: _Feed) -> None:
-        cache, subscriptions, client = feed.cache, feed.subscriptions, self._client
+    async def _start_informer(self, entry: _InformerEntry) -> None:
+        cache, subscriptions, client = entry.cache, entry.subscriptions, self._client
         kind = cache.kind
         name = f"informer-{kind.label}"
         resource = (kind.group, kind.resource)
-        if resource in [(other.group, other.resource) for other, held in self._feeds.items() if held.starting]:
+        if resource in [
+            (other.group, other.resource) for other, other_entry in self._entries.items() if other_entry.starting
+        ]:
             name = f"{name}-{kind.version}"  # Another version of the kind already has an informer.
-        feed.starting = True
+        entry.starting = True
         try:
-            feed.informer = await self._spawn(lambda: Informer(client, cache, subscriptions), name)
+            entry.informer = await self._spawn(lambda: Informer(client, cache, subscriptions), name)
         finally:
-            feed.starting = feed.informer is not None  # If the start failed, the next caller tries again.
-        feed.informer.tell_nowait(Subscribed(""))
+            entry.starting = entry.informer is not None  # If the start failed, the next caller tries again.
+        entry.informer.tell_nowait(Subscribed(""))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from actors import Ask
 
 
-class Isolate(Ask[None], wire_name="orchestrator.client.isolation.Isolate"):
+class IsolatePod(Ask[None], wire_name="orchestrator.client.isolation.Isolate"):
     """Apply the NetworkPolicies to a pod whose address the API server does not know yet. Replies once they apply."""
 
     namespace: str

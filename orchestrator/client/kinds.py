@@ -110,7 +110,7 @@ _BY_RESOURCE = {(kind.group, kind.resource): kind for kind in WELL_KNOWN}
 _BY_KIND = {(kind.group, kind.kind): kind for kind in WELL_KNOWN}
 
 
-def kind_of(text: str) -> Kind:
+def parse_kind(text: str) -> Kind:
     """Parse ``secrets``, ``deployments.apps`` or ``certificates.example.com/v1``. The version defaults to ``v1``."""
     name, _, version = text.partition("/")
     resource, _, group = name.partition(".")
@@ -120,7 +120,7 @@ def kind_of(text: str) -> Kind:
     return Kind(group, version or "v1", resource, "")
 
 
-def kind_for(api_version: str, kind: str) -> Kind | None:
+def find_kind(api_version: str, kind: str) -> Kind | None:
     """The constant for the ``apiVersion`` and ``kind`` of an object or owner reference; None if there is none."""
     group, _, _ = api_version.rpartition("/")
     return _BY_KIND.get((group, kind))

@@ -14,7 +14,7 @@ import yaml
 from orchestrator.client.errors import KubeconfigError
 
 IN_CLUSTER = Path("/var/run/secrets/kubernetes.io/serviceaccount")
-SERVERS = "podium.dev/servers"
+SERVERS_EXTENSION = "podium.dev/servers"
 """The extension of a kubeconfig's cluster entry that lists all API servers of the cluster."""
 LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 SECTIONS = ("clusters", "users", "contexts")
@@ -22,7 +22,7 @@ PATH_FIELDS = ("certificate-authority", "client-certificate", "client-key", "tok
 """Fields that are paths relative to the kubeconfig."""
 
 
-class Access(msgspec.Struct, frozen=True):
+class ClusterAccess(msgspec.Struct, frozen=True):
     """A server and the credentials for it. Certificates and keys are PEM."""
 
     server: str
@@ -40,38 +40,40 @@ class Access(msgspec.Struct, frozen=True):
     others: tuple[str, ...] = ()
     """More servers of the same cluster, used when ``server`` fails."""
 
-    def next(self) -> Access:
+    def rotate_servers(self) -> ClusterAccess:
         """A copy with the same credentials that tries the next server first."""
         if not self.others:
             return self
         return msgspec.structs.replace(self, server=self.others[0], others=(*self.others[1:], self.server))
 
 
-def load(path: str | Path | None = None, *, context: str = "", environment: Mapping[str, str] | None = None) -> Access:
+def load_kubeconfig(
+    path: str | Path | None = None, *, context: str = "", environment: Mapping[str, str] | None = None
+) -> ClusterAccess:
     """Read a context of a kubeconfig. ``path`` defaults to ``$KUBECONFIG``, then ``~/.kube/config``.
 
     Raises ``KubeconfigError``.
     """
     variables = os.environ if environment is None else environment
-    chosen = Path(path or variables.get("KUBECONFIG", "").split(":")[0] or Path.home() / ".kube" / "config")
+    file = Path(path or variables.get("KUBECONFIG", "").split(":")[0] or Path.home() / ".kube" / "config")
     try:
-        document = yaml.load(chosen.read_bytes(), Loader=LOADER)
+        document = yaml.load(file.read_bytes(), Loader=LOADER)
     except OSError as failure:
-        raise KubeconfigError(str(chosen), "a readable file", failure.strerror or str(failure)) from failure
+        raise KubeconfigError(str(file), "a readable file", failure.strerror or str(failure)) from failure
     except yaml.YAMLError as failure:
-        raise KubeconfigError(str(chosen), "YAML", str(failure).replace("\n", " ")) from failure
+        raise KubeconfigError(str(file), "YAML", str(failure).replace("\n", " ")) from failure
     if not isinstance(document, dict):
-        raise KubeconfigError(str(chosen), "a mapping", type(document).__name__)
-    return parse(document, str(chosen), context=context)
+        raise KubeconfigError(str(file), "a mapping", type(document).__name__)
+    return parse_kubeconfig(document, str(file), context=context)
 
 
-def load_merged(paths: Sequence[Path], *, context: str = "") -> Access:
+def load_merged(paths: Sequence[Path], *, context: str = "") -> ClusterAccess:
     """Read a context of one or more kubeconfigs, merged as by kubectl. Raises ``KubeconfigError``.
 
     For entries of the same name, and for the current context, the first file wins.
     """
     if len(paths) == 1:
-        return load(paths[0], context=context)
+        return load_kubeconfig(paths[0], context=context)
     merged: dict[str, Any] = {}
     for document in map(_read_with_absolute_paths, paths):
         context = context or document.get("current-context") or ""
@@ -79,44 +81,48 @@ def load_merged(paths: Sequence[Path], *, context: str = "") -> Access:
             entries = merged.setdefault(section, [])
             names = {entry.get("name") for entry in entries}
             entries.extend(entry for entry in document.get(section) or () if entry.get("name") not in names)
-    return parse(merged, str(paths[0]), context=context)
+    return parse_kubeconfig(merged, str(paths[0]), context=context)
 
 
-def parse(document: dict[str, Any], path: str, *, context: str = "") -> Access:
+def parse_kubeconfig(document: dict[str, Any], path: str, *, context: str = "") -> ClusterAccess:
     """Read one context of a decoded kubeconfig. Paths in it are relative to the folder of ``path``."""
     name = context or document.get("current-context") or ""
-    chosen = _named(document, "contexts", name, "context", path)
-    cluster = _named(document, "clusters", chosen.get("cluster", ""), "cluster", path)
-    user = _named(document, "users", chosen.get("user", ""), "user", path) if chosen.get("user") else {}
+    context_entry = _find_named_entry(document, "contexts", name, "context", path)
+    cluster = _find_named_entry(document, "clusters", context_entry.get("cluster", ""), "cluster", path)
+    user = (
+        _find_named_entry(document, "users", context_entry.get("user", ""), "user", path)
+        if context_entry.get("user")
+        else {}
+    )
     if "server" not in cluster:
-        raise KubeconfigError(path, f"a server in the cluster {chosen.get('cluster', '')!r}", "none")
+        raise KubeconfigError(path, f"a server in the cluster {context_entry.get('cluster', '')!r}", "none")
     if "exec" in user or "auth-provider" in user:
         raise KubeconfigError(path, "a certificate, token or password", "a credential plugin")
     folder = Path(path).parent
-    return Access(
+    return ClusterAccess(
         server=cluster["server"].rstrip("/"),
-        namespace=chosen.get("namespace", "default"),
-        authority=_bytes(cluster, "certificate-authority", folder, path),
+        namespace=context_entry.get("namespace", "default"),
+        authority=_read_inline_or_file(cluster, "certificate-authority", folder, path),
         insecure=bool(cluster.get("insecure-skip-tls-verify")),
-        certificate=_bytes(user, "client-certificate", folder, path),
-        key=_bytes(user, "client-key", folder, path),
+        certificate=_read_inline_or_file(user, "client-certificate", folder, path),
+        key=_read_inline_or_file(user, "client-key", folder, path),
         token=user.get("token", ""),
         token_file=str(folder / user["tokenFile"]) if "tokenFile" in user else "",
         user=user.get("username", ""),
         password=user.get("password", ""),
         server_name=cluster.get("tls-server-name", ""),
-        others=_others(cluster, path),
+        others=_read_other_servers(cluster, path),
     )
 
 
-def in_cluster(folder: Path = IN_CLUSTER, environment: Mapping[str, str] | None = None) -> Access:
+def load_in_cluster_config(folder: Path = IN_CLUSTER, environment: Mapping[str, str] | None = None) -> ClusterAccess:
     """The access that a pod has by its service account. Raises ``KubeconfigError`` outside a pod."""
     variables = os.environ if environment is None else environment
     host, port = variables.get("KUBERNETES_SERVICE_HOST", ""), variables.get("KUBERNETES_SERVICE_PORT", "443")
     if not host or not (folder / "token").exists():
         raise KubeconfigError(str(folder), "KUBERNETES_SERVICE_HOST and a mounted token", "neither: not in a pod")
     host = f"[{host}]" if ":" in host else host
-    return Access(
+    return ClusterAccess(
         server=f"https://{host}:{port}",
         namespace=(folder / "namespace").read_text().strip(),
         authority=(folder / "ca.crt").read_bytes(),
@@ -139,29 +145,29 @@ def _read_with_absolute_paths(path: Path) -> dict[str, Any]:
     return document
 
 
-def _named(document: dict[str, Any], section: str, name: str, word: str, path: str) -> dict[str, Any]:
+def _find_named_entry(document: dict[str, Any], section: str, name: str, field: str, path: str) -> dict[str, Any]:
     for entry in document.get(section) or ():
         if entry.get("name") == name:
-            found: dict[str, Any] = entry.get(word) or {}
-            return found
-    known = ", ".join(entry.get("name", "") for entry in document.get(section) or ()) or "none"
-    raise KubeconfigError(path, f"a {word} named {name!r}", known)
+            values: dict[str, Any] = entry.get(field) or {}
+            return values
+    available = ", ".join(entry.get("name", "") for entry in document.get(section) or ()) or "none"
+    raise KubeconfigError(path, f"a {field} named {name!r}", available)
 
 
-def _others(cluster: dict[str, Any], path: str) -> tuple[str, ...]:
+def _read_other_servers(cluster: dict[str, Any], path: str) -> tuple[str, ...]:
     """The other API servers, from Podium's kubeconfig extension; kubectl uses one server and ignores extensions."""
     for entry in cluster.get("extensions") or ():
-        if entry.get("name") == SERVERS:
-            found = entry.get("extension")
-            if not isinstance(found, list) or not all(isinstance(one, str) for one in found):
-                raise KubeconfigError(path, f"a list of servers in the extension {SERVERS}", repr(found))
-            others = dict.fromkeys(one.rstrip("/") for one in found)
+        if entry.get("name") == SERVERS_EXTENSION:
+            servers = entry.get("extension")
+            if not isinstance(servers, list) or not all(isinstance(server, str) for server in servers):
+                raise KubeconfigError(path, f"a list of servers in the extension {SERVERS_EXTENSION}", repr(servers))
+            others = dict.fromkeys(server.rstrip("/") for server in servers)
             others.pop(cluster["server"].rstrip("/"), None)
             return tuple(others)
     return ()
 
 
-def _bytes(section: dict[str, Any], name: str, folder: Path, path: str) -> bytes:
+def _read_inline_or_file(section: dict[str, Any], name: str, folder: Path, path: str) -> bytes:
     inline = section.get(f"{name}-data")
     if inline:
         try:

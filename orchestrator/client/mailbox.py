@@ -8,7 +8,7 @@ from typing import TypeVar
 from actors import AskCycle, AskTimeout, Down, MailboxFull, Ref, Refused, current
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import decode_part
-from orchestrator.client.coalescer import Coalescer
+from orchestrator.client.coalescer import BatchCoalescer
 from orchestrator.client.errors import TransportError
 from orchestrator.client.protocol import (
     ApiRequest,
@@ -19,12 +19,12 @@ from orchestrator.client.protocol import (
     Response,
     Verb,
 )
-from orchestrator.client.requests import because
+from orchestrator.client.requests import attach_cause
 from orchestrator.store.protocol import Unwatch, WatchCredit, WatchFrame
 
 REQUEST_SECONDS = 60.0
 """The timeout of one request. It equals the API server's own default."""
-READS = (Verb.GET, Verb.LIST)
+READ_VERBS = (Verb.GET, Verb.LIST)
 READ_ATTEMPTS = 3
 """The most attempts for a read if the API server ends before it answers. A retry waits for the restarted server."""
 UNAVAILABLE = 503
@@ -67,12 +67,12 @@ class MailboxTransport:
         self,
         api: Ref[ClientRequest],
         identity: Identity,
-        coalescer: Coalescer | None = None,
+        coalescer: BatchCoalescer | None = None,
         *,
         timeout_seconds: float = REQUEST_SECONDS,
     ) -> None:
         self.api = api
-        self._coalescer = coalescer or Coalescer(api)
+        self._coalescer = coalescer or BatchCoalescer(api)
         self._identity = identity
         self._timeout = timeout_seconds
 
@@ -85,32 +85,35 @@ class MailboxTransport:
         return True
 
     async def request(self, request: Request) -> Response:
-        attempts = READ_ATTEMPTS if request.verb in READS else 1
+        attempts = READ_ATTEMPTS if request.verb in READ_VERBS else 1
         message = ApiRequest(self._identity, request)
         for _ in range(attempts - 1):
             try:
-                response: Response = await self._ask(message, str(request.verb))
+                response: Response = await self._ask_api_server(message, str(request.verb))
             except TransportError as failure:
                 if not isinstance(failure.__cause__, Down):
                     raise
                 continue
             if response.code != UNAVAILABLE:
                 return response
-        last: Response = await self._ask(message, str(request.verb))
+        last: Response = await self._ask_api_server(message, str(request.verb))
         return last
 
     async def batch(self, requests: list[Request]) -> list[Response]:
         """Send a batch. Its message may also hold batches of other clients, so each request carries its own cause."""
         cause = current.current_cause()
         if cause is not None:
-            requests = [one if one.cause is not None else because(one, cause.key, cause.revision) for one in requests]
+            requests = [
+                request if request.cause is not None else attach_cause(request, cause.key, cause.revision)
+                for request in requests
+            ]
         batch = Batch(self._identity, requests, "" if cause is None else cause.actor)
         sent = self._coalescer.send(batch, self._timeout)
-        responses: list[Response] = await _answer(sent, f"batch of {len(requests)}")
+        responses: list[Response] = await _await_reply(sent, f"batch of {len(requests)}")
         return responses
 
     async def watch(self, request: Request, subscriber: Ref[WatchFrame], tag: str) -> MailboxSubscription:
-        response = await self._ask(ApiRequest(self._identity, request, subscriber, tag), "watch")
+        response = await self._ask_api_server(ApiRequest(self._identity, request, subscriber, tag), "watch")
         if response.code >= 400:
             raise errors.from_status(decode_part(response.body))
         return MailboxSubscription(self.api, response.watch)
@@ -118,12 +121,12 @@ class MailboxTransport:
     async def close(self) -> None:
         return None
 
-    async def _ask(self, message: ApiRequest, what: str) -> Response:
-        return await _answer(self.api.ask(message, timeout=self._timeout), what)
+    async def _ask_api_server(self, message: ApiRequest, operation: str) -> Response:
+        return await _await_reply(self.api.ask(message, timeout=self._timeout), operation)
 
 
-async def _answer(asked: Awaitable[R], what: str) -> R:
+async def _await_reply(pending: Awaitable[R], operation: str) -> R:
     try:
-        return await asked
+        return await pending
     except (AskTimeout, Down, MailboxFull, AskCycle, Refused) as failure:
-        raise TransportError(what, f"{type(failure).__name__}: {failure}") from failure
+        raise TransportError(operation, f"{type(failure).__name__}: {failure}") from failure

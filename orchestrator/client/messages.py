@@ -18,7 +18,7 @@ class Enqueue(Tell, wire_name="orchestrator.client.messages.Enqueue"):
     revision: int
 
 
-class Synced(Ask[int], wire_name="orchestrator.client.messages.Synced"):
+class WaitForSync(Ask[int], wire_name="orchestrator.client.messages.Synced"):
     """Asks an informer for its cache's revision. The reply comes once the first list is complete."""
 
 
@@ -28,9 +28,9 @@ class Subscribed(Tell, wire_name="orchestrator.client.messages.Subscribed"):
     path: str
 
 
-class Hasten(Tell, wire_name="orchestrator.client.messages.Hasten"):
+class RequestProgress(Tell, wire_name="orchestrator.client.messages.Hasten"):
     """Ask the server for its revision now, instead of waiting for the next periodic progress frame."""
 
 
-InformerRequest = Synced | Subscribed | Hasten
+InformerRequest = WaitForSync | Subscribed | RequestProgress
 """The messages that other actors send to an informer."""

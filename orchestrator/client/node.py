@@ -1,9 +1,9 @@
 """The protocol between the API server and a kubelet for logs, exec, attach and port-forward.
 
 The API server asks the kubelet to open a session. The kubelet starts a child actor for it and replies with its ref. The
-child sends ``Output`` and finally one ``Finished`` to ``subscriber``, which sends ``Input``, ``InputEnd``, ``Resize``
-and ``Hangup``. Flow control is by credit: at first the child may send ``OUTPUT_CREDIT`` frames and the subscriber
-``INPUT_CREDIT``, then each as many as the other side grants. When one side dies, the other ends.
+child sends ``Output`` and finally one ``SessionFinished`` to ``subscriber``, which sends ``Input``, ``InputEnd``,
+``Resize`` and ``Hangup``. Flow control is by credit: at first the child may send ``OUTPUT_CREDIT`` frames and the
+subscriber ``INPUT_CREDIT``, then each as many as the other side grants. When one side dies, the other ends.
 
 A session that cannot be opened raises ``Refused`` with the code "not-found" (no such pod or container on this node),
 "not-running" (the container has not started yet, a bad request for the user) or "failed" (an error of the runtime).
@@ -26,12 +26,12 @@ STDOUT = 1
 STDERR = 2
 
 
-class Opened(msgspec.Struct, frozen=True, array_like=True):
+class SessionOpened(msgspec.Struct, frozen=True, array_like=True):
     session: Ref[SessionInput]
     """The actor of the session."""
 
 
-class OpenLog(Ask[Opened], wire_name="orchestrator.client.node.OpenLog"):
+class OpenLog(Ask[SessionOpened], wire_name="orchestrator.client.node.OpenLog"):
     """Read a container's log, on ``STDOUT``. ``since`` is in Unix seconds; 0.0 means from the beginning."""
 
     pod_uid: str
@@ -46,7 +46,7 @@ class OpenLog(Ask[Opened], wire_name="orchestrator.client.node.OpenLog"):
     stream: str = "All"
 
 
-class OpenExec(Ask[Opened], wire_name="orchestrator.client.node.OpenExec"):
+class OpenExec(Ask[SessionOpened], wire_name="orchestrator.client.node.OpenExec"):
     """Run a command in a running container. With ``tty``, stderr arrives on ``STDOUT`` too."""
 
     pod_uid: str
@@ -59,7 +59,7 @@ class OpenExec(Ask[Opened], wire_name="orchestrator.client.node.OpenExec"):
     tty: bool = False
 
 
-class OpenAttach(Ask[Opened], wire_name="orchestrator.client.node.OpenAttach"):
+class OpenAttach(Ask[SessionOpened], wire_name="orchestrator.client.node.OpenAttach"):
     """Attach to the container's main process. ``Hangup`` detaches and leaves it running."""
 
     pod_uid: str
@@ -71,7 +71,7 @@ class OpenAttach(Ask[Opened], wire_name="orchestrator.client.node.OpenAttach"):
     tty: bool = False
 
 
-class OpenPort(Ask[Opened], wire_name="orchestrator.client.node.OpenPort"):
+class OpenPort(Ask[SessionOpened], wire_name="orchestrator.client.node.OpenPort"):
     """Open one connection to a port of the pod. Its data arrives on ``STDOUT``; ``InputEnd`` half-closes it."""
 
     pod_uid: str
@@ -84,7 +84,7 @@ class Output(Tell, wire_name="orchestrator.client.node.Output"):
     data: bytes
 
 
-class Finished(Tell, wire_name="orchestrator.client.node.Finished"):
+class SessionFinished(Tell, wire_name="orchestrator.client.node.Finished"):
     """The session has ended. ``exit_code`` is None for logs and ports, and after a failure, which is in ``error``."""
 
     exit_code: int | None = None
@@ -116,5 +116,5 @@ class Hangup(Tell, wire_name="orchestrator.client.node.Hangup"):
 
 SessionInput = Input | InputEnd | Resize | Credit | Hangup
 """The messages that a subscriber sends to its session."""
-SessionOutput = Output | Finished | Credit
+SessionOutput = Output | SessionFinished | Credit
 """The messages that a session sends to its subscriber."""

@@ -11,14 +11,14 @@ from typing import Any
 import msgspec
 
 from actors import Ref
-from orchestrator.client.node import Finished, OpenAttach, OpenExec, OpenLog, OpenPort, SessionOutput
+from orchestrator.client.node import OpenAttach, OpenExec, OpenLog, OpenPort, SessionFinished, SessionOutput
 from orchestrator.client.node_images import LoadImages
 
-SESSION = "podium/v1/session"
-USAGE = "podium/v1/usage"
-"""``SESSION`` and ``USAGE`` are URL paths on the kubelet's port."""
-Open = OpenLog | OpenExec | OpenAttach | OpenPort | LoadImages
-OPENINGS: dict[str, type[Open]] = {
+SESSION_PATH = "podium/v1/session"
+USAGE_PATH = "podium/v1/usage"
+"""``SESSION_PATH`` and ``USAGE_PATH`` are URL paths on the kubelet's port."""
+OpenSessionMessage = OpenLog | OpenExec | OpenAttach | OpenPort | LoadImages
+OPEN_MESSAGE_TYPES: dict[str, type[OpenSessionMessage]] = {
     "OpenLog": OpenLog,
     "OpenExec": OpenExec,
     "OpenAttach": OpenAttach,
@@ -26,12 +26,13 @@ OPENINGS: dict[str, type[Open]] = {
     "LoadImages": LoadImages,
 }
 """The messages that open a session, by their name in ``Begin``. Nodes of other releases use the same names."""
-_OPENING_NAMES = {message_type: name for name, message_type in OPENINGS.items()}
+_OPENING_NAMES = {message_type: name for name, message_type in OPEN_MESSAGE_TYPES.items()}
 STDIN = 0
 
 
 class Begin(msgspec.Struct, frozen=True, tag="Begin"):
-    """Opens a session. ``message`` names a type in ``OPENINGS``; ``fields`` has its fields except the subscriber."""
+    """Opens a session. ``message`` names a type in ``OPEN_MESSAGE_TYPES``; ``fields`` has its fields except the
+    subscriber."""
 
     message: str
     fields: dict[str, Any]
@@ -62,35 +63,35 @@ class NoMoreInput(msgspec.Struct, frozen=True, tag="NoMoreInput"):
     """The input has ended."""
 
 
-Frame = Begin | Begun | Declined | Ended | Sized | NoMoreInput
+SessionFrame = Begin | Begun | Declined | Ended | Sized | NoMoreInput
 encode = msgspec.json.Encoder().encode
-_decoder: msgspec.json.Decoder[Frame] = msgspec.json.Decoder(Frame)
+_decoder: msgspec.json.Decoder[SessionFrame] = msgspec.json.Decoder(SessionFrame)
 
 
-def text_of(frame: Frame) -> str:
+def encode_frame(frame: SessionFrame) -> str:
     return encode(frame).decode()
 
 
-def frame_of(text: str) -> Frame:
-    """Raises ``msgspec.DecodeError``."""
+def decode_frame(text: str) -> SessionFrame:
+    """Decode a frame from a text message. Raises ``msgspec.DecodeError``."""
     return _decoder.decode(text)
 
 
-def begin(message: Open) -> Begin:
+def build_begin_frame(message: OpenSessionMessage) -> Begin:
     fields = {name: getattr(message, name) for name in message.__struct_fields__ if name != "subscriber"}
     return Begin(_OPENING_NAMES[type(message)], fields)
 
 
-def opening(frame: Begin, subscriber: Ref[SessionOutput]) -> Open:
+def build_open_message(frame: Begin, subscriber: Ref[SessionOutput]) -> OpenSessionMessage:
     """The message that asks the kubelet to open the session. Raises ``ValueError`` for an unknown type or field."""
-    kind = OPENINGS.get(frame.message)
+    kind = OPEN_MESSAGE_TYPES.get(frame.message)
     if kind is None:
-        raise ValueError(f"expected one of {', '.join(OPENINGS)}, found {frame.message!r}")
+        raise ValueError(f"expected one of {', '.join(OPEN_MESSAGE_TYPES)}, found {frame.message!r}")
     try:
         return kind(subscriber=subscriber, **frame.fields)
-    except TypeError as wrong:
-        raise ValueError(str(wrong)) from wrong
+    except TypeError as error:
+        raise ValueError(str(error)) from error
 
 
-def ended(frame: Finished) -> Ended:
+def build_ended_frame(frame: SessionFinished) -> Ended:
     return Ended(frame.exit_code, frame.error)

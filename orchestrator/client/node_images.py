@@ -5,10 +5,10 @@ from __future__ import annotations
 import msgspec
 
 from actors import Ask, Ref
-from orchestrator.client.node import Opened, SessionOutput
+from orchestrator.client.node import SessionOpened, SessionOutput
 
 
-class Image(msgspec.Struct, frozen=True):
+class NodeImage(msgspec.Struct, frozen=True):
     """A container image on a node. Pods may refer to it by any of its ``names``."""
 
     id: str
@@ -16,24 +16,24 @@ class Image(msgspec.Struct, frozen=True):
     size_bytes: int = 0
 
 
-class Images(msgspec.Struct, frozen=True):
+class NodeImageList(msgspec.Struct, frozen=True):
     """The images of a node. Nodes with the same ``store`` share their images.
 
     If ``store`` is empty, the node stores no images, and ``note`` explains how its runtime treats them.
     """
 
-    images: list[Image] = []
+    images: list[NodeImage] = []
     store: str = ""
     note: str = ""
     needed: bool = True
     """Whether the runtime must have an image, pulled or loaded, before a container can use it."""
 
 
-class ListImages(Ask[Images], wire_name="orchestrator.client.node_images.ListImages"):
+class ListImages(Ask[NodeImageList], wire_name="orchestrator.client.node_images.ListImages"):
     """Read which images the node has."""
 
 
-class LoadImages(Ask[Opened], wire_name="orchestrator.client.node_images.LoadImages"):
+class LoadImages(Ask[SessionOpened], wire_name="orchestrator.client.node_images.LoadImages"):
     """Store the images of an archive, which arrives as ``Input``. The session outputs their names as JSON.
 
     Every runtime that stores images accepts the format of ``docker save``.

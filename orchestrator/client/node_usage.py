@@ -10,7 +10,7 @@ import msgspec
 from actors import Ask
 
 
-class Details(msgspec.Struct, frozen=True):
+class CgroupStats(msgspec.Struct, frozen=True):
     """What a runtime with cgroups knows of a container beyond CPU time and working set."""
 
     memory_usage_bytes: int = 0
@@ -25,7 +25,7 @@ class Details(msgspec.Struct, frozen=True):
     written_bytes: int = 0
 
 
-class Traffic(msgspec.Struct, frozen=True):
+class InterfaceStats(msgspec.Struct, frozen=True):
     """The counters of a network interface since the network was created."""
 
     interface: str
@@ -39,7 +39,7 @@ class Traffic(msgspec.Struct, frozen=True):
     sent_dropped: int = 0
 
 
-class Disk(msgspec.Struct, frozen=True):
+class FilesystemStats(msgspec.Struct, frozen=True):
     """A file system. ``used_bytes`` and ``available_bytes`` leave out what is reserved for root."""
 
     capacity_bytes: int
@@ -56,7 +56,7 @@ class VolumeUsage(msgspec.Struct, frozen=True):
     name: str
     namespace: str
     claim: str
-    disk: Disk
+    disk: FilesystemStats
 
 
 class MachineUsage(msgspec.Struct, frozen=True):
@@ -67,7 +67,7 @@ class MachineUsage(msgspec.Struct, frozen=True):
     cores: int = 0
     memory_capacity_bytes: int = 0
     started_at: float = 0.0
-    disk: Disk | None = None
+    disk: FilesystemStats | None = None
     memory_available_bytes: int | None = None
     """What programs can still get without swapping; None if the system does not tell."""
     inactive_file_bytes: int = 0
@@ -82,7 +82,7 @@ class ContainerUsage(msgspec.Struct, frozen=True):
     cpu_nanoseconds: int
     memory_bytes: int
     started_at: float
-    details: Details | None = None
+    details: CgroupStats | None = None
 
 
 class PodUsage(msgspec.Struct, frozen=True):
@@ -90,10 +90,10 @@ class PodUsage(msgspec.Struct, frozen=True):
     name: str
     uid: str
     containers: list[ContainerUsage]
-    traffic: tuple[Traffic, ...] = ()
+    traffic: tuple[InterfaceStats, ...] = ()
 
 
-class Termination(msgspec.Struct, frozen=True):
+class ContainerTermination(msgspec.Struct, frozen=True):
     """How a container ended. ``kind`` is ``container``, ``init_container`` or ``ephemeral_container``."""
 
     kind: str
@@ -112,7 +112,7 @@ class NodeUsage(msgspec.Struct, frozen=True):
     machine: MachineUsage | None = None
     """The usage of the whole machine. None if it was not requested, or the node is simulated or runs elsewhere."""
     volumes: tuple[VolumeUsage, ...] = ()
-    terminations: tuple[tuple[Termination, int], ...] = ()
+    terminations: tuple[tuple[ContainerTermination, int], ...] = ()
     """How often containers have ended in each way since the kubelet started."""
 
 

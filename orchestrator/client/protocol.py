@@ -13,7 +13,7 @@ from enum import StrEnum
 import msgspec
 
 from actors import Ask, Ref
-from orchestrator.apimachinery.encoded import Encoded
+from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.store.protocol import WatchControl, WatchFrame
 
 MAX_BATCH_REQUESTS = 512
@@ -40,7 +40,7 @@ class PatchType(StrEnum):
     APPLY = "apply-patch+yaml"
 
 
-class Want(StrEnum):
+class ResponseDetail(StrEnum):
     """How much of the written object the response should contain. Callers of batched creates rarely read it."""
 
     OBJECT = "object"
@@ -112,7 +112,7 @@ class Request(msgspec.Struct, frozen=True, array_like=True, gc=False):
     body: bytes = b""
     patch_type: PatchType | None = None
     options: Options = Options()
-    want: Want = Want.OBJECT
+    want: ResponseDetail = ResponseDetail.OBJECT
     problems: tuple[str, ...] = ()
     """Errors for strict field validation that only the parser of the body's text can find (duplicate fields)."""
     cause: Cause | None = None
@@ -125,15 +125,15 @@ class Request(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class Response(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """The answer. ``code`` is the HTTP code.
+    """The response to a request. ``code`` is the HTTP code.
 
     Below 400 one of ``object``, ``items`` or ``body`` is filled; from 400 on ``body`` is a ``Status``.
     """
 
     code: int
     revision: int = 0
-    object: Encoded | None = None
-    items: list[Encoded] | None = None
+    object: EncodedObject | None = None
+    items: list[EncodedObject] | None = None
     continue_token: str = ""
     remaining: int | None = None
     body: bytes = b""
@@ -147,7 +147,7 @@ class Response(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """For a complete list at the current revision: a value that changes whenever its items do."""
 
 
-class Origin(msgspec.Struct, frozen=True, array_like=True, gc=False):
+class RequestOrigin(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """Where an HTTPS request comes from, for the audit log."""
 
     audit_id: str
@@ -165,7 +165,7 @@ class ApiRequest(Ask[Response], wire_name="orchestrator.client.protocol.ApiReque
     subscriber: Ref[WatchFrame] | None = None
     """Who gets the ``Changes`` of a watch."""
     tag: str = ""
-    origin: Origin | None = None
+    origin: RequestOrigin | None = None
     """Set by the HTTPS front end of a server that keeps an audit log."""
 
 

@@ -3,8 +3,9 @@
 A watch that ends or falls silent is opened again at the last revision seen, so no change is lost or repeated; the
 objects are listed again only when the server no longer has the changes since that revision. Attempts back off.
 
-A subclass says which objects it follows (``_query``) and what it does with a list (``_replace``) and with changes
-(``_apply``). This is a base class because a separate helper object would cost memory in each of thousands of kubelets.
+A subclass says which objects it follows (``_build_watch_query``) and what it does with a list (``_replace_objects``)
+and with changes (``_apply_watch_events``). This is a base class because a separate helper object would cost memory in
+each of thousands of kubelets.
 """
 
 from __future__ import annotations
@@ -38,13 +39,13 @@ EXPIRED = 410
 """HTTP code: the server no longer has the changes since the requested revision."""
 
 
-class Open(Tell, wire_name="orchestrator.client.reflector.Open"):
+class OpenWatch(Tell, wire_name="orchestrator.client.reflector.Open"):
     """Open the watch, unless another attempt has begun since number ``attempt``."""
 
     attempt: int
 
 
-class Query(NamedTuple):
+class WatchQuery(NamedTuple):
     """The objects to follow; ``namespace`` "" is every namespace."""
 
     kind: Kind
@@ -53,7 +54,7 @@ class Query(NamedTuple):
     fields: str = ""
 
 
-ReflectorMessage = WatchFrame | Open | Down | ReceiveTimeout
+ReflectorMessage = WatchFrame | OpenWatch | Down | ReceiveTimeout
 
 
 class Reflector(Actor):
@@ -71,40 +72,40 @@ class Reflector(Actor):
         self._failures = 0
         self._listed = False
         self._revision = 0
-        self._frames = 0
+        self._frames_since_credit = 0
         """The number of frames handled since the last grant of credit."""
-        self._heard = 0.0
+        self._last_frame_at = 0.0
         """When the last frame was handled (monotonic)."""
 
-    def _query(self) -> Query:
+    def _build_watch_query(self) -> WatchQuery:
         raise NotImplementedError
 
-    async def _replace(self, listing: Listing) -> None:
+    async def _replace_objects(self, listing: Listing) -> None:
         """Replace all known objects by those in ``listing``."""
         raise NotImplementedError
 
-    def _apply(self, events: list[Event]) -> Awaitable[None] | None:
+    def _apply_watch_events(self, events: list[Event]) -> Awaitable[None] | None:
         """Apply the changes of one frame. ``_revision`` is already that of the frame, which may have no events."""
         raise NotImplementedError
 
     async def start(self) -> None:
         if self._client.transport.may_fall_silent:
             self.context.receive_timeout(SILENCE_SECONDS)
-        self.context.ref.tell_nowait(Open(0))
+        self.context.ref.tell_nowait(OpenWatch(0))
 
     async def receive(self, message: ReflectorMessage) -> Any:
         match message:
             case Changes():
-                await self._changes(message)
-            case Open(attempt=attempt):
+                await self._handle_watch_frame(message)
+            case OpenWatch(attempt=attempt):
                 if attempt == self._attempt:
-                    await self._open()
+                    await self._list_and_watch()
             case WatchEnded():
-                self._ended(message)
+                self._on_watch_ended(message)
             case Down():
-                await self._reopen(str(message))
+                await self._reopen_watch(str(message))
             case ReceiveTimeout():
-                await self._check_silence()
+                await self._reopen_if_silent()
             case _:
                 assert_never(message)
 
@@ -112,18 +113,18 @@ class Reflector(Actor):
         if self._watch is not None:
             await self._watch.close()
 
-    async def _open(self) -> None:
+    async def _list_and_watch(self) -> None:
         self._attempt += 1
-        life = self._tag.partition("/")[0] or f"{self.context.random.getrandbits(32):08x}"
-        self._tag = f"{life}/{self._attempt}"
+        instance_id = self._tag.partition("/")[0] or f"{self.context.random.getrandbits(32):08x}"
+        self._tag = f"{instance_id}/{self._attempt}"
         transport = self._client.transport
         if transport.server is not None:
             self.context.watch(transport.server)
-        kind, namespace, labels, fields = self._query()
+        kind, namespace, labels, fields = self._build_watch_query()
         try:
             if not self._listed:
                 listing = await self._client.list(kind, namespace or None, labels=labels, fields=fields)
-                await self._replace(listing)
+                await self._replace_objects(listing)
                 self._listed, self._revision = True, listing.revision
             request = requests.watch(
                 kind,
@@ -135,63 +136,63 @@ class Reflector(Actor):
             )
             self._watch = await transport.watch(request, self.context.ref, self._tag)
         except TransportError as failure:
-            self._retry(str(failure))
+            self._schedule_watch_retry(str(failure))
         except StatusError as failure:
-            self._refused(failure)
+            self._on_watch_rejected(failure)
         else:
-            self._failures = self._frames = 0
-            self._heard = self.context.clock.monotonic()
+            self._failures = self._frames_since_credit = 0
+            self._last_frame_at = self.context.clock.monotonic()
 
-    def _refused(self, failure: StatusError) -> None:
+    def _on_watch_rejected(self, failure: StatusError) -> None:
         """Called when the server has refused the list or the watch."""
         self._listed = self._listed and failure.code != EXPIRED
-        self._retry(str(failure))
+        self._schedule_watch_retry(str(failure))
 
-    async def _changes(self, message: Changes) -> None:
+    async def _handle_watch_frame(self, message: Changes) -> None:
         if message.tag != self._tag:
             return
         if message.revision > self._revision:
             self._revision = message.revision
-        work = self._apply(message.events)
+        work = self._apply_watch_events(message.events)
         if work is not None:
             await work
-        self._heard = self.context.clock.monotonic()
-        self._frames += 1
-        if self._frames >= self.credit_frames and self._watch is not None:
-            await self._watch.credit(self._frames)
-            self._frames = 0
+        self._last_frame_at = self.context.clock.monotonic()
+        self._frames_since_credit += 1
+        if self._frames_since_credit >= self.credit_frames and self._watch is not None:
+            await self._watch.credit(self._frames_since_credit)
+            self._frames_since_credit = 0
 
-    def _ended(self, message: WatchEnded) -> None:
+    def _on_watch_ended(self, message: WatchEnded) -> None:
         if message.tag == self._tag:
             self._watch = None
             self._listed = self._listed and message.reason not in (Refusal.COMPACTED, Refusal.FUTURE)
-            self._retry(message.message)
+            self._schedule_watch_retry(message.message)
 
-    async def _check_silence(self) -> None:
+    async def _reopen_if_silent(self) -> None:
         """Open the watch again if no frame came for ``SILENCE_SECONDS``: its connection may be dead."""
         if self._is_silent():
-            await self._reopen(f"no progress for {SILENCE_SECONDS:.0f} s")
+            await self._reopen_watch(f"no progress for {SILENCE_SECONDS:.0f} s")
 
     def _is_silent(self) -> bool:
         if self._watch is None or not self._client.transport.may_fall_silent:
             return False
-        return self.context.clock.monotonic() - self._heard >= SILENCE_SECONDS - SILENCE_SLACK_SECONDS
+        return self.context.clock.monotonic() - self._last_frame_at >= SILENCE_SECONDS - SILENCE_SLACK_SECONDS
 
-    async def _reopen(self, reason: str) -> None:
+    async def _reopen_watch(self, reason: str) -> None:
         """Replace the open watch by one that resumes from the last revision seen."""
         if self._watch is not None:
             await self._watch.close()
             self._watch = None
-            self._retry(reason)
+            self._schedule_watch_retry(reason)
 
-    def _retry(self, reason: str) -> None:
-        delay = self._delay()
+    def _schedule_watch_retry(self, reason: str) -> None:
+        delay = self._next_watch_backoff()
         self.context.log.info("watch opens again", reason=reason, attempt=self._failures)
-        self.context.send_after(delay, Open(self._attempt))
+        self.context.send_after(delay, OpenWatch(self._attempt))
 
-    def _delay(self) -> float:
+    def _next_watch_backoff(self) -> float:
         """Seconds to wait after one more failure in a row."""
         delay = min(BACKOFF_FIRST_SECONDS * 2.0 ** min(self._failures, 20), self.backoff_max_seconds)
         self._failures += 1
-        share: float = self.context.random.random()
-        return delay * (0.5 + share / 2)
+        jitter: float = self.context.random.random()
+        return delay * (0.5 + jitter / 2)

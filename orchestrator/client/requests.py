@@ -8,8 +8,8 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import EMPTY, Object, encode_part
 from orchestrator.client.kinds import Kind
-from orchestrator.client.protocol import Cause, Options, PatchType, Request, Verb, Want
-from orchestrator.client.splice import whole, with_revision
+from orchestrator.client.protocol import Cause, Options, PatchType, Request, ResponseDetail, Verb
+from orchestrator.client.splice import add_resource_version, join_object_parts
 from orchestrator.client.view import View
 
 _DEFAULTS = Options()
@@ -24,9 +24,15 @@ def list_(kind: Kind, namespace: str = "", options: Options = _DEFAULTS) -> Requ
 
 
 def create(
-    kind: Kind, obj: Object | bytes, namespace: str = "", *, options: Options = _DEFAULTS, want: Want = Want.OBJECT
+    kind: Kind,
+    obj: Object | bytes,
+    namespace: str = "",
+    *,
+    options: Options = _DEFAULTS,
+    want: ResponseDetail = ResponseDetail.OBJECT,
 ) -> Request:
-    """``obj`` is the object or its encoded bytes (one map); ``namespace`` defaults to the object's own."""
+    """Build a create request. ``obj`` is the object or its encoded bytes (one map); ``namespace`` defaults to the
+    object's own."""
     if isinstance(obj, bytes):
         return Request(Verb.CREATE, kind.target(namespace), obj, None, options, want)
     namespace = namespace or obj.get("metadata", {}).get("namespace", "")
@@ -38,17 +44,19 @@ def create_sub(kind: Kind, name: str, namespace: str, subresource: str, body: Ob
     return Request(Verb.CREATE, kind.target(namespace, name, subresource), encode_part(body))
 
 
-def update(kind: Kind, obj: Object, *, subresource: str = "", want: Want = Want.OBJECT) -> Request:
+def update(kind: Kind, obj: Object, *, subresource: str = "", want: ResponseDetail = ResponseDetail.OBJECT) -> Request:
     """Replace the object; if ``metadata.resourceVersion`` is set, it must be the current one."""
     meta = obj.get("metadata", {})
     target = kind.target(meta.get("namespace", ""), meta.get("name", ""), subresource)
     return Request(Verb.UPDATE, target, encode_part(obj), None, _DEFAULTS, want)
 
 
-def update_status(kind: Kind, view: View, status: Object, *, want: Want = Want.REVISION) -> Request:
+def update_status(kind: Kind, view: View, status: Object, *, want: ResponseDetail = ResponseDetail.REVISION) -> Request:
     """Replace the status of the object, if it is still at the revision of ``view``. Other parts are not re-encoded."""
     encoded = view.encoded
-    body = whole(encoded.rest, with_revision(encoded.metadata, encoded.revision), encode_part(status))
+    body = join_object_parts(
+        encoded.rest, add_resource_version(encoded.metadata, encoded.revision), encode_part(status)
+    )
     return Request(Verb.UPDATE, kind.target(view.namespace, view.name, "status"), body, None, _DEFAULTS, want)
 
 
@@ -61,7 +69,7 @@ def patch(
     patch_type: PatchType = PatchType.MERGE,
     subresource: str = "",
     options: Options = _DEFAULTS,
-    want: Want = Want.OBJECT,
+    want: ResponseDetail = ResponseDetail.OBJECT,
 ) -> Request:
     target = kind.target(namespace, name, subresource)
     body = encode_part(document)  # type: ignore[arg-type]  # a JSON patch is a list
@@ -84,7 +92,7 @@ def delete(
     revision: int = 0,
     grace_seconds: int | None = None,
     propagation: str = "",
-    want: Want = Want.REVISION,
+    want: ResponseDetail = ResponseDetail.REVISION,
 ) -> Request:
     """Delete one object; ``uid`` and ``revision`` are preconditions when given."""
     options = Options(
@@ -96,13 +104,13 @@ def delete(
     return Request(Verb.DELETE, kind.target(namespace, name), EMPTY, None, options, want)
 
 
-def because(request: Request, key: str, revision: int) -> Request:
-    """``request`` with its cause: the object ``key`` at ``revision``, to which the component reacted."""
+def attach_cause(request: Request, key: str, revision: int) -> Request:
+    """Return ``request`` with its cause: the object ``key`` at ``revision``, to which the component reacted."""
     return msgspec.structs.replace(request, cause=Cause(key, revision))
 
 
 def delete_collection(kind: Kind, namespace: str = "", options: Options = _DEFAULTS) -> Request:
-    return Request(Verb.DELETECOLLECTION, kind.target(namespace), EMPTY, None, options, Want.REVISION)
+    return Request(Verb.DELETECOLLECTION, kind.target(namespace), EMPTY, None, options, ResponseDetail.REVISION)
 
 
 def watch(

@@ -12,7 +12,7 @@ _STATUS = _encode("status")
 _RESOURCE_VERSION = _encode("resourceVersion")
 
 
-def map_size(part: bytes) -> tuple[int, int]:
+def read_map_header(part: bytes) -> tuple[int, int]:
     """How many entries a map has and where its first key begins."""
     first = part[0]
     if first & 0xF0 == 0x80:
@@ -24,37 +24,37 @@ def map_size(part: bytes) -> tuple[int, int]:
     raise ValueError(f"expected a MessagePack map, found the byte {first:#04x}")
 
 
-def map_header(size: int) -> bytes:
+def encode_map_header(size: int) -> bytes:
     if size < 16:
         return bytes((0x80 | size,))
     return struct.pack(">BH", 0xDE, size) if size < 65536 else struct.pack(">BI", 0xDF, size)
 
 
-def extend(part: bytes, *entries: bytes) -> bytes:
+def extend_map(part: bytes, *entries: bytes) -> bytes:
     """Append ``entries``, each an encoded key followed by its encoded value, to the encoded map ``part``."""
-    size, start = map_size(part)
-    return b"".join((map_header(size + len(entries)), part[start:], *entries))
+    size, start = read_map_header(part)
+    return b"".join((encode_map_header(size + len(entries)), part[start:], *entries))
 
 
-def whole(rest: bytes, metadata: bytes, status: bytes = b"") -> bytes:
+def join_object_parts(rest: bytes, metadata: bytes, status: bytes = b"") -> bytes:
     """One map from an object's three parts: the body of a create or an update."""
     if status:
-        return extend(rest, _METADATA + metadata, _STATUS + status)
-    return extend(rest, _METADATA + metadata)
+        return extend_map(rest, _METADATA + metadata, _STATUS + status)
+    return extend_map(rest, _METADATA + metadata)
 
 
-def with_revision(metadata: bytes, revision: int) -> bytes:
+def add_resource_version(metadata: bytes, revision: int) -> bytes:
     """Encoded metadata with ``resourceVersion`` added: the update succeeds only at this revision."""
-    return extend(metadata, _RESOURCE_VERSION + _encode(str(revision))) if revision else metadata
+    return extend_map(metadata, _RESOURCE_VERSION + _encode(str(revision))) if revision else metadata
 
 
-def cut(part: bytes, key: bytes, value: bytes) -> tuple[bytes, bytes]:
+def split_around_entry(part: bytes, key: bytes, value: bytes) -> tuple[bytes, bytes]:
     """The bytes before and after the entry ``key``, ``value`` in an encoded map. Raises ValueError if it is missing.
 
     ``value`` must be a map or a list. The first byte of such a value cannot follow ``key`` inside a UTF-8 string, so a
     match is never part of a string.
     """
-    at = part.index(key)
-    while not part.startswith(value, at + len(key)):
-        at = part.index(key, at + 1)
-    return part[:at], part[at + len(key) + len(value) :]
+    offset = part.index(key)
+    while not part.startswith(value, offset + len(key)):
+        offset = part.index(key, offset + 1)
+    return part[:offset], part[offset + len(key) + len(value) :]

@@ -20,7 +20,7 @@ def no_keys(old: View | None, new: View | None) -> Iterable[str]:
     return ()
 
 
-class KeysUnless:
+class KeysUnlessIdle:
     """Wraps ``keys`` so that all changes are ignored while ``idle()`` is true. ``idle`` is called once per frame."""
 
     __slots__ = ("idle", "keys")
@@ -57,7 +57,7 @@ class OwnerKeys:
 
     def __call__(self, old: View | None, new: View | None) -> Iterable[str]:
         view = new or old
-        if view is not None and owner_of(old, new) is not None:
+        if view is not None and get_unchanged_owner(old, new) is not None:
             reads = self.reads
             if reads is not None and old is not None and new is not None and old.facts(reads) == new.facts(reads):
                 return ()
@@ -66,7 +66,7 @@ class OwnerKeys:
         return self.others(old, new)
 
 
-def owner_of(old: View | None, new: View | None) -> Owner | None:
+def get_unchanged_owner(old: View | None, new: View | None) -> Owner | None:
     """The object's controlling owner. None if the object has none, or if this change gave it a different owner."""
     if old is None or new is None:
         view = new or old
@@ -85,12 +85,12 @@ class Subscriber:
     def __init__(self, ref: Ref[Enqueue], keys: Keys) -> None:
         self.ref = ref
         self.keys = keys
-        self._idle: Callable[[], bool] | None = keys.idle if isinstance(keys, KeysUnless) else None
-        self._keys = keys.keys if isinstance(keys, KeysUnless) else keys
+        self._idle: Callable[[], bool] | None = keys.idle if isinstance(keys, KeysUnlessIdle) else None
+        self._keys = keys.keys if isinstance(keys, KeysUnlessIdle) else keys
         self._pending: dict[str, list[int]] = {}
         self._notified = False
 
-    def note(self, changes: Iterable[Change]) -> None:
+    def record_changes(self, changes: Iterable[Change]) -> None:
         keys, pending = self._keys, self._pending
         if keys is no_keys or (self._idle is not None and self._idle()):
             return
@@ -125,55 +125,63 @@ class Subscriptions:
     def __init__(self, cache: MutableCache) -> None:
         self._cache = cache
         self._subscribers: dict[tuple[str, str], Subscriber] = {}
-        self._plain: list[Subscriber] = []
-        self._owners: list[Subscriber] = []
-        """The subscribers with ``OwnerKeys``; ``_plain`` holds the rest."""
+        self._plain_subscribers: list[Subscriber] = []
+        self._owner_subscribers: list[Subscriber] = []
+        """The subscribers with ``OwnerKeys``; ``_plain_subscribers`` holds the rest."""
         self._by_owner: dict[str, list[Subscriber]] = {}
 
     def add(self, ref: Ref[Enqueue], keys: Keys, tag: str = "") -> None:
         """Notify ``ref`` of every object in the cache and of all later changes."""
         subscriber = Subscriber(ref, keys)
         self._subscribers[(ref.path, tag)] = subscriber
-        self._sort()
-        subscriber.note(Change(None, view, view.revision) for view in self._cache.list())
+        self._classify_subscribers()
+        subscriber.record_changes(Change(None, view, view.revision) for view in self._cache.list())
 
     def remove(self, path: str) -> None:
-        for held in [held for held in self._subscribers if held[0] == path]:
-            del self._subscribers[held]
-        self._sort()
+        for key in [key for key in self._subscribers if key[0] == path]:
+            del self._subscribers[key]
+        self._classify_subscribers()
 
-    def _sort(self) -> None:
-        held = self._subscribers.values()
-        self._plain = [each for each in held if each.keys is not no_keys and not isinstance(each.keys, OwnerKeys)]
-        self._owners = [each for each in held if isinstance(each.keys, OwnerKeys)]
+    def _classify_subscribers(self) -> None:
+        subscribers = self._subscribers.values()
+        self._plain_subscribers = [
+            subscriber
+            for subscriber in subscribers
+            if subscriber.keys is not no_keys and not isinstance(subscriber.keys, OwnerKeys)
+        ]
+        self._owner_subscribers = [subscriber for subscriber in subscribers if isinstance(subscriber.keys, OwnerKeys)]
         self._by_owner.clear()
 
-    def note(self, changes: Sequence[Change]) -> None:
-        for subscriber in self._plain:
-            subscriber.note(changes)
-        if self._owners:
-            for kind, together in groupby(changes, _owner_kind):
-                alike = list(together)
-                for subscriber in self._owners if kind is None else self._concerned(kind):
-                    subscriber.note(alike)
+    def record_changes(self, changes: Sequence[Change]) -> None:
+        for subscriber in self._plain_subscribers:
+            subscriber.record_changes(changes)
+        if self._owner_subscribers:
+            for kind, group in groupby(changes, _get_owner_kind):
+                group_changes = list(group)
+                for subscriber in self._owner_subscribers if kind is None else self._get_subscribers_for_owner(kind):
+                    subscriber.record_changes(group_changes)
 
-    def _concerned(self, kind: str) -> list[Subscriber]:
+    def _get_subscribers_for_owner(self, kind: str) -> list[Subscriber]:
         """The subscribers for owners of ``kind``."""
-        found = self._by_owner.get(kind)
-        if found is None:
-            found = [each for each in self._owners if isinstance(each.keys, OwnerKeys) and each.keys.kind in (kind, "")]
-            self._by_owner[kind] = found
-        return found
+        subscribers = self._by_owner.get(kind)
+        if subscribers is None:
+            subscribers = [
+                subscriber
+                for subscriber in self._owner_subscribers
+                if isinstance(subscriber.keys, OwnerKeys) and subscriber.keys.kind in (kind, "")
+            ]
+            self._by_owner[kind] = subscribers
+        return subscribers
 
     def flush(self) -> bool:
         """Notify all subscribers. False if a mailbox was full, so that this must be repeated."""
-        taken = [subscriber.flush(self._cache) for subscriber in self._subscribers.values()]
-        return all(taken)
+        delivered = [subscriber.flush(self._cache) for subscriber in self._subscribers.values()]
+        return all(delivered)
 
     def __len__(self) -> int:
         return len(self._subscribers)
 
 
-def _owner_kind(change: Change) -> str | None:
-    owner = owner_of(change.old, change.new)
+def _get_owner_kind(change: Change) -> str | None:
+    owner = get_unchanged_owner(change.old, change.new)
     return None if owner is None else owner.kind

@@ -10,8 +10,8 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from orchestrator.apimachinery.encoded import Encoded, Object, decode_part
-from orchestrator.apimachinery.interned import interned_labels
+from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
+from orchestrator.apimachinery.interned import intern_labels
 
 MAX_SHARED_PARTS = 256
 """How many decoded parts a cache keeps; the least recently used is dropped.
@@ -48,7 +48,7 @@ class Metadata(msgspec.Struct, gc=False):
 
 
 decode_metadata = msgspec.msgpack.Decoder(Metadata).decode
-_NONE: dict[str, str] = {}
+_EMPTY_MAP: dict[str, str] = {}
 
 MAX_OWNERS = 16_384
 """The size of the cache that interns owner references: all replicas of one owner use the same object in memory."""
@@ -61,41 +61,41 @@ may hold whole manifests.
 
 
 @lru_cache(MAX_OWNERS)
-def _owners(references: tuple[Owner, ...]) -> tuple[Owner, ...]:
+def _intern_owner_tuple(references: tuple[Owner, ...]) -> tuple[Owner, ...]:
     return references
 
 
 @lru_cache(MAX_ANNOTATIONS)
-def _annotations(items: tuple[tuple[str, str], ...]) -> dict[str, str]:
+def _intern_annotations(items: tuple[tuple[str, str], ...]) -> dict[str, str]:
     return dict(items)
 
 
-def _interned(meta: Metadata) -> Metadata:
+def _intern_metadata(meta: Metadata) -> Metadata:
     """Intern the values that many objects have in common. They make up three quarters of a decoded pod's metadata."""
     meta.name, meta.namespace, meta.uid = intern(meta.name), intern(meta.namespace), intern(meta.uid)
     if meta.creationTimestamp is not None:
         meta.creationTimestamp = intern(meta.creationTimestamp)
     if meta.labels:
-        meta.labels = _labels(meta.labels, unique=not meta.namespace)
+        meta.labels = _intern_labels(meta.labels, unique=not meta.namespace)
     if meta.annotations and not meta.namespace:
-        meta.annotations = _annotations(tuple(meta.annotations.items()))
+        meta.annotations = _intern_annotations(tuple(meta.annotations.items()))
     if meta.ownerReferences:
-        meta.ownerReferences = _references(meta.ownerReferences)
+        meta.ownerReferences = _intern_owner_references(meta.ownerReferences)
     return meta
 
 
-def _labels(labels: dict[str, str], *, unique: bool) -> dict[str, str]:
+def _intern_labels(labels: dict[str, str], *, unique: bool) -> dict[str, str]:
     """Intern the whole label dict, or only its values if ``unique``: cluster-scoped objects have no replicas."""
-    return {name: intern(value) for name, value in labels.items()} if unique else interned_labels(labels)
+    return {name: intern(value) for name, value in labels.items()} if unique else intern_labels(labels)
 
 
-def _references(owners: tuple[Owner, ...]) -> tuple[Owner, ...]:
+def _intern_owner_references(owners: tuple[Owner, ...]) -> tuple[Owner, ...]:
     """Intern the owner references as one tuple if one is a controller, because the object's siblings have the same.
 
     Otherwise intern only their strings.
     """
-    if _controller(owners) is not None:
-        return _owners(owners)
+    if _find_controller(owners) is not None:
+        return _intern_owner_tuple(owners)
     return tuple(
         [
             msgspec.structs.replace(
@@ -110,7 +110,7 @@ def _references(owners: tuple[Owner, ...]) -> tuple[Owner, ...]:
     )
 
 
-class Parts:
+class PartDecoder:
     """Decodes parts and shares the result among equal bytes: a thousand replicas have one decoded spec."""
 
     __slots__ = ("_capacity", "_parts")
@@ -119,11 +119,11 @@ class Parts:
         self._capacity = capacity
         self._parts: OrderedDict[bytes, Object] = OrderedDict()
 
-    def decoded(self, part: bytes) -> Object:
-        found = self._parts.get(part)
-        if found is not None:
+    def decode(self, part: bytes) -> Object:
+        cached = self._parts.get(part)
+        if cached is not None:
             self._parts.move_to_end(part)
-            return found
+            return cached
         value = decode_part(part)
         self._parts[part] = value
         if len(self._parts) > self._capacity:
@@ -137,9 +137,9 @@ class Parts:
 class View:
     """One object at one revision. Callers must not modify what its properties return."""
 
-    __slots__ = ("_facts", "deleting", "encoded", "indexed", "key", "meta", "owner", "parts")
+    __slots__ = ("_memoized", "deleting", "encoded", "indexed", "key", "meta", "owner", "parts")
 
-    def __init__(self, encoded: Encoded, parts: Parts, before: View | None = None) -> None:
+    def __init__(self, encoded: EncodedObject, parts: PartDecoder, before: View | None = None) -> None:
         self.encoded = encoded
         self.meta: Metadata
         self.key: str
@@ -153,18 +153,18 @@ class View:
             meta = decode_metadata(encoded.metadata)
             if before is not None:
                 # Reuse the previous ``meta`` if equal: usually only the managed fields differ, and it omits them.
-                self.meta = meta = before.meta if before.meta == meta else _interned(meta)
+                self.meta = meta = before.meta if before.meta == meta else _intern_metadata(meta)
                 self.key = before.key
             else:
-                self.meta = meta = _interned(meta)
+                self.meta = meta = _intern_metadata(meta)
                 self.key = f"{meta.namespace}/{meta.name}" if meta.namespace else meta.name
             self.deleting = meta.deletionTimestamp is not None
-            self.owner = _controller(meta.ownerReferences)
+            self.owner = _find_controller(meta.ownerReferences)
         self.indexed: tuple[tuple[str, ...], ...] = ()
         """For each index of the cache, in order, the values under which it holds this view."""
         self.parts = parts
         """The decoder of the ``status`` and ``rest`` parts. All views of a cache share it."""
-        self._facts: tuple[Any, Any, Any] | None = None
+        self._memoized: tuple[Any, Any, Any] | None = None
         # The results that ``facts`` has cached, as a linked list of (function, result, earlier entries).
 
     @property
@@ -189,11 +189,11 @@ class View:
 
     @property
     def labels(self) -> dict[str, str]:
-        return self.meta.labels or _NONE
+        return self.meta.labels or _EMPTY_MAP
 
     @property
     def annotations(self) -> dict[str, str]:
-        return self.meta.annotations or _NONE
+        return self.meta.annotations or _EMPTY_MAP
 
     @property
     def metadata(self) -> Object:
@@ -203,7 +203,7 @@ class View:
     @property
     def rest(self) -> Object:
         """Everything except metadata and status; objects with equal bytes share the dict."""
-        return self.parts.decoded(self.encoded.rest)
+        return self.parts.decode(self.encoded.rest)
 
     @property
     def spec(self) -> Object:
@@ -212,7 +212,7 @@ class View:
 
     @property
     def status(self) -> Object:
-        return self.parts.decoded(self.encoded.status) if self.encoded.status else {}
+        return self.parts.decode(self.encoded.status) if self.encoded.status else {}
 
     @property
     def object(self) -> Object:
@@ -221,21 +221,21 @@ class View:
 
     def facts(self, derive: Callable[[View], T]) -> T:
         """The result of ``derive`` for this view, computed once. ``derive`` must be a pure, module-level function."""
-        held = self._facts
-        while held is not None:
-            if held[0] is derive:
-                found: T = held[1]
-                return found
-            held = held[2]
+        entry = self._memoized
+        while entry is not None:
+            if entry[0] is derive:
+                result: T = entry[1]
+                return result
+            entry = entry[2]
         value = derive(self)
-        self._facts = (derive, value, self._facts)
+        self._memoized = (derive, value, self._memoized)
         return value
 
     def __repr__(self) -> str:
         return f"View({self.key!r}, revision={self.revision})"
 
 
-def _controller(references: tuple[Owner, ...]) -> Owner | None:
+def _find_controller(references: tuple[Owner, ...]) -> Owner | None:
     for reference in references:
         if reference.controller:
             return reference

@@ -23,7 +23,7 @@ It doubles from ``BACKOFF_FIRST_SECONDS`` (client-go's ItemExponentialFailureRat
 """
 
 
-class Timed(Protocol):
+class TimerClock(Protocol):
     """The methods of a clock that the queue uses."""
 
     def monotonic(self) -> float: ...
@@ -31,7 +31,7 @@ class Timed(Protocol):
     def call_later(self, seconds: float, function: Callable[[], None]) -> Any: ...
 
 
-class Item(msgspec.Struct, frozen=True):
+class WorkItem(msgspec.Struct, frozen=True):
     key: str
     causes: tuple[int, ...]
     """Revisions of the changes that led to the work, oldest first; empty if a timer caused it."""
@@ -49,7 +49,7 @@ class QueueStatistics(msgspec.Struct, frozen=True):
 class WorkQueue:
     """Calls ``wake`` when a key becomes ready. The owner then calls ``pop`` until None, and ``done`` for each key."""
 
-    def __init__(self, clock: Timed, wake: Callable[[], None], *, capacity: int = MAX_KEYS) -> None:
+    def __init__(self, clock: TimerClock, wake: Callable[[], None], *, capacity: int = MAX_KEYS) -> None:
         self._clock = clock
         self._wake = wake
         self._capacity = capacity
@@ -58,7 +58,7 @@ class WorkQueue:
         """Keys that need work, with their causes. A key that is also being worked on becomes ready after ``done``."""
         self._working: set[str] = set()
         self._delayed: dict[str, tuple[float, Any]] = {}
-        self._put_off: dict[str, dict[int, None]] = {}
+        self._delayed_causes: dict[str, dict[int, None]] = {}
         """Causes of delayed work. The next ``pop`` of the key returns them, even if it comes before the delay ends."""
         self._failures: dict[str, int] = {}
         self._added = 0
@@ -66,19 +66,19 @@ class WorkQueue:
 
     def add(self, key: str, causes: Iterable[int] = ()) -> bool:
         """Request work on ``key``. False if the queue is full."""
-        held = self._dirty.get(key)
-        if held is None:
+        key_causes = self._dirty.get(key)
+        if key_causes is None:
             if len(self._dirty) >= self._capacity:
                 self._refused += 1
                 return False
-            self._dirty[key] = held = []
+            self._dirty[key] = key_causes = []
             self._added += 1
             if key not in self._working:
                 self._ready.append(key)
                 self._wake()
-        room = MAX_CAUSES - len(held)
+        room = MAX_CAUSES - len(key_causes)
         if room > 0:
-            held.extend(list(causes)[:room])
+            key_causes.extend(list(causes)[:room])
         return True
 
     def add_after(self, key: str, seconds: float, causes: Iterable[int] = ()) -> None:
@@ -87,16 +87,16 @@ class WorkQueue:
             self.add(key, causes)
             return
         for cause in causes:
-            held_causes = self._put_off.setdefault(key, {})
-            if len(held_causes) < MAX_CAUSES:
-                held_causes[cause] = None
+            delayed_causes = self._delayed_causes.setdefault(key, {})
+            if len(delayed_causes) < MAX_CAUSES:
+                delayed_causes[cause] = None
         due = self._clock.monotonic() + seconds
-        held = self._delayed.get(key)
-        if held is not None:
-            if held[0] <= due:
+        scheduled = self._delayed.get(key)
+        if scheduled is not None:
+            if scheduled[0] <= due:
                 return
-            held[1].cancel()
-        handle = self._clock.call_later(seconds, lambda: self._due(key))
+            scheduled[1].cancel()
+        handle = self._clock.call_later(seconds, lambda: self._on_delay_elapsed(key))
         self._delayed[key] = (due, handle)
 
     def retry(self, key: str, causes: Iterable[int] = ()) -> float:
@@ -114,13 +114,13 @@ class WorkQueue:
     def failures(self, key: str) -> int:
         return self._failures.get(key, 0)
 
-    def pop(self) -> Item | None:
+    def pop(self) -> WorkItem | None:
         if not self._ready:
             return None
         key = self._ready.popleft()
         self._working.add(key)
-        causes = dict.fromkeys([*self._put_off.pop(key, ()), *self._dirty.pop(key)])
-        return Item(key, tuple(causes)[:MAX_CAUSES])
+        causes = dict.fromkeys([*self._delayed_causes.pop(key, ()), *self._dirty.pop(key)])
+        return WorkItem(key, tuple(causes)[:MAX_CAUSES])
 
     def done(self, key: str) -> None:
         """Report the end of the work on ``key``. If it was added meanwhile, it is ready again."""
@@ -148,6 +148,6 @@ class WorkQueue:
             refused=self._refused,
         )
 
-    def _due(self, key: str) -> None:
+    def _on_delay_elapsed(self, key: str) -> None:
         self._delayed.pop(key, None)
         self.add(key)

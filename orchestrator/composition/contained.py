@@ -10,22 +10,22 @@ import ipaddress
 from contextlib import suppress
 from functools import cached_property
 
-from orchestrator.composition.owners import NETWORK, owner
+from orchestrator.composition.owners import NETWORK_DIRECTORY, compute_owner_hash
 from orchestrator.daemon.config import ClusterConfig
 from orchestrator.daemon.errors import ConfigError
 from orchestrator.daemon.service_range import is_local_address
-from orchestrator.kubelet.runtime.docker.engine import Engine
+from orchestrator.kubelet.runtime.docker.engine import DockerEngine
 from orchestrator.kubelet.runtime.docker.network_container import NetworkContainer
-from orchestrator.kubelet.runtime.docker.pod_network import network_around
+from orchestrator.kubelet.runtime.docker.pod_network import network_for_service_range
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.routing.detour import Detour
+from orchestrator.routing.detour import ConnectionRedirector
 from orchestrator.routing.sockets import ContainerSockets
 
 START_SECONDS = 15.0
 """How long startup waits for the network container when pods can be reached only through it."""
 
 
-class ContainedAddresses:
+class ContainerServiceAddresses:
     """The ``ServiceAddresses`` of a daemon that uses the network container.
 
     The daemon's nodes share ``engine``, and their pods are in ``network``.
@@ -34,13 +34,13 @@ class ContainedAddresses:
     def __init__(self, config: ClusterConfig) -> None:
         assert config.data_dir is not None
         self.cidr = config.service_cidr
-        services, path = ipaddress.IPv4Network(self.cidr), config.data_dir / NETWORK / "socket"
-        self.engine = Engine()
-        self.network = network_around(owner(config.data_dir), services)
+        services, path = ipaddress.IPv4Network(self.cidr), config.data_dir / NETWORK_DIRECTORY / "socket"
+        self.engine = DockerEngine()
+        self.network = network_for_service_range(compute_owner_hash(config.data_dir), services)
         self.sockets = ContainerSockets(path, services)
-        self._detour: Detour | None = None
+        self._detour: ConnectionRedirector | None = None
         self._container = NetworkContainer(
-            self.engine, owner(config.data_dir), self.network, services=services, path=path
+            self.engine, compute_owner_hash(config.data_dir), self.network, services=services, path=path
         )
 
     async def prepare(self) -> None:
@@ -50,15 +50,15 @@ class ContainedAddresses:
         except RuntimeFailure as failure:
             text = f"Docker cannot create the cluster's network {self.network.range}: {failure.message}"
             raise ConfigError("runtime", text) from None
-        self.reach_pods()
+        self.enable_pod_access()
         if not self.gateway:  # Probes of running pods would fail without the container.
             with suppress(TimeoutError):
                 await asyncio.wait_for(self.sockets.wait_running(), START_SECONDS)
 
-    def reach_pods(self) -> None:
+    def enable_pod_access(self) -> None:
         """Let this process connect to pods even if the machine cannot. Call it once the network exists."""
         if not self.gateway:
-            self._detour = Detour(asyncio.get_running_loop(), self.network.range, self.sockets)
+            self._detour = ConnectionRedirector(asyncio.get_running_loop(), self.network.range, self.sockets)
 
     @cached_property
     def gateway(self) -> str:
@@ -67,7 +67,7 @@ class ContainedAddresses:
         address = str(self.network.gateway)
         return address if is_local_address(address) else ""
 
-    async def include(self, addresses: object) -> None:
+    async def set_extra_addresses(self, addresses: object) -> None:
         raise OSError(f"without root, Services need addresses in {self.cidr}")
 
     async def release(self) -> None:

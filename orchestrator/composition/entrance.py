@@ -19,7 +19,7 @@ ADMIN = "podium-admin"
 ADMIN_GROUPS = ("system:masters",)
 
 
-class Entrance(NamedTuple):
+class EarlyListener(NamedTuple):
     """The listening socket and kubeconfig of a cluster that has not started yet. Its keys are in ``folder/pki``."""
 
     listener: socket.socket
@@ -27,7 +27,7 @@ class Entrance(NamedTuple):
     kubeconfig: str
 
 
-def open_entrance(folder: Path) -> Entrance:
+def open_early_listener(folder: Path) -> EarlyListener:
     """Take a free port on loopback, and create the keys that clients need in ``folder``."""
     listener = socket.create_server((HOST, 0))
     keys = folder / "pki"
@@ -35,7 +35,7 @@ def open_entrance(folder: Path) -> Entrance:
     now = datetime.datetime.now(datetime.UTC)
     authority = certs.make_ca(now)
     authority.save(keys, "ca")
-    admin = certs.make_client(authority, now, ADMIN, ADMIN_GROUPS)
+    admin = certs.make_client_cert(authority, now, ADMIN, ADMIN_GROUPS)
     admin.save(keys, "admin")
     url = f"https://{HOST}:{listener.getsockname()[1]}"
-    return Entrance(listener, folder, json.dumps(certs.kubeconfig(url, authority, admin), indent=2) + "\n")
+    return EarlyListener(listener, folder, json.dumps(certs.build_kubeconfig(url, authority, admin), indent=2) + "\n")

@@ -5,13 +5,13 @@ from __future__ import annotations
 from orchestrator.client.protocol import Identity
 
 AUTHENTICATED = "system:authenticated"
-NODES = ("system:nodes", AUTHENTICATED)
+NODE_GROUPS = ("system:nodes", AUTHENTICATED)
 NO_EXTRA: dict[str, list[str]] = {}
 """The empty ``extra`` of an identity. All nodes share it, so it must not be modified."""
-MASTERS = Identity("system:admin", ("system:masters", AUTHENTICATED))
+ADMIN_IDENTITY = Identity("system:admin", ("system:masters", AUTHENTICATED))
 
 
-def component(user: str) -> Identity:
+def build_component_identity(user: str) -> Identity:
     """The identity of a control plane component. A service account also gets the service account groups."""
     if user.startswith("system:serviceaccount:"):
         namespace = user.split(":")[2]
@@ -19,6 +19,6 @@ def component(user: str) -> Identity:
     return Identity(user, (AUTHENTICATED,))
 
 
-def node(name: str) -> Identity:
+def build_node_identity(name: str) -> Identity:
     """The identity of a node's kubelet."""
-    return Identity(f"system:node:{name}", NODES, "", NO_EXTRA)
+    return Identity(f"system:node:{name}", NODE_GROUPS, "", NO_EXTRA)

@@ -14,12 +14,12 @@ from orchestrator.apiserver.door_messages import Backend
 from orchestrator.client.client import Client
 from orchestrator.client.node_requests import NodeRequest
 from orchestrator.client.protocol import ApiRequest
-from orchestrator.composition.specs import member_spec
+from orchestrator.composition.specs import build_component_spec
 from orchestrator.daemon.ports import free_port
 
-USUAL = 10250
+STANDARD_PORT = 10250
 """The standard kubelet port. A node uses it unless another program listens there."""
-MakeTls = Callable[[str, str], ssl.SSLContext]
+TlsContextFactory = Callable[[str, str], ssl.SSLContext]
 """Makes the TLS context of a node, by its name and address."""
 
 
@@ -39,7 +39,7 @@ class KubeletPorts:
         """Open a listening socket at each node's address. If that fails, the node has no kubelet port."""
         for name, address in addresses.items():
             try:
-                self._listeners[name] = _listen(address)
+                self._listeners[name] = _listen_on_kubelet_port(address)
             except OSError as failure:
                 log.warning("a node has no port of its own", node=name, address=address, reason=str(failure))
 
@@ -48,32 +48,35 @@ class KubeletPorts:
             listener.close()
 
     @property
-    def numbers(self) -> dict[str, int]:
+    def ports_by_node(self) -> dict[str, int]:
         """The port of each node."""
         return {name: listener.getsockname()[1] for name, listener in self._listeners.items()}
 
-    def specs(
+    def build_specs(
         self,
         api: Ref[ApiRequest],
-        find: Callable[[str], Ref[NodeRequest]],
+        find_kubelet: Callable[[str], Ref[NodeRequest]],
         clients: Mapping[str, Client],
-        make_tls: MakeTls,
+        make_tls: TlsContextFactory,
     ) -> Iterable[ChildSpec]:
         """The actors that serve the ports. ``clients`` has the API client of each node."""
         from orchestrator.apiserver.kubelets.port import KubeletPort
 
         for name, listener in self._listeners.items():
-            backend, tls = Backend(node=name, kubelet=find(name)), partial(make_tls, name, listener.getsockname()[0])
-            yield member_spec(partial(KubeletPort, api, clients[name], backend, listener, tls), name)
+            backend, tls = (
+                Backend(node=name, kubelet=find_kubelet(name)),
+                partial(make_tls, name, listener.getsockname()[0]),
+            )
+            yield build_component_spec(partial(KubeletPort, api, clients[name], backend, listener, tls), name)
 
 
-def _listen(address: str) -> socket.socket:
+def _listen_on_kubelet_port(address: str) -> socket.socket:
     with suppress(OSError):
-        return _server(address, USUAL)
-    return _server(address, free_port(address))
+        return _create_listener(address, STANDARD_PORT)
+    return _create_listener(address, free_port(address))
 
 
-def _server(address: str, port: int) -> socket.socket:
+def _create_listener(address: str, port: int) -> socket.socket:
     listener = socket.create_server((address, port))
     listener.setblocking(False)
     return listener

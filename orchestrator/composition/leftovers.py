@@ -14,58 +14,58 @@ from pathlib import Path
 from typing import IO
 
 from actors.log import Log
-from orchestrator.composition.owners import owner
+from orchestrator.composition.owners import compute_owner_hash
 from orchestrator.composition.rules import POLICY_RULES, SERVICE_RULES
 
-FOLDER = Path("/run/podium")
+MARKER_DIRECTORY = Path("/run/podium")
 """The directory of the marker files. A reboot empties it, just as it resets the kernel's network configuration."""
 
 log = Log(name="orchestrator.network")
 
 
-class Mark:
+class DaemonMarker:
     """The locked marker file that records the data directory of a running daemon."""
 
-    def __init__(self, data_dir: Path, folder: Path = FOLDER) -> None:
-        self._path = folder / owner(data_dir)
+    def __init__(self, data_dir: Path, folder: Path = MARKER_DIRECTORY) -> None:
+        self._path = folder / compute_owner_hash(data_dir)
         self._data_dir = data_dir
-        self._held: IO[str] | None = None
+        self._file: IO[str] | None = None
 
-    def take(self) -> None:
+    def acquire(self) -> None:
         """Write the marker file and lock it if possible. Raises ``OSError`` if the file cannot be written."""
         self._path.parent.mkdir(exist_ok=True)
-        self._held = self._path.open("a+")
+        self._file = self._path.open("a+")
         with suppress(BlockingIOError):  # a worker process, or an earlier daemon that is about to exit, holds the lock
-            fcntl.flock(self._held, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        self._held.truncate(0)
-        self._held.write(str(self._data_dir))
-        self._held.flush()
+            fcntl.flock(self._file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        self._file.truncate(0)
+        self._file.write(str(self._data_dir))
+        self._file.flush()
 
     def remove(self) -> None:
-        if self._held is not None:
+        if self._file is not None:
             self._path.unlink(missing_ok=True)
-            self._held.close()
-            self._held = None
+            self._file.close()
+            self._file = None
 
 
-def abandoned(folder: Path = FOLDER) -> dict[Path, Path]:
+def find_abandoned_markers(folder: Path = MARKER_DIRECTORY) -> dict[Path, Path]:
     """Maps the marker file of each killed daemon whose data directory is gone to the path of that directory."""
-    found = {}
+    data_dirs = {}
     for path in sorted(folder.glob("*")):
         with suppress(OSError), path.open() as file:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
             data_dir = Path(file.read())
             if data_dir.is_absolute() and not data_dir.exists():
-                found[path] = data_dir
-    return found
+                data_dirs[path] = data_dir
+    return data_dirs
 
 
-async def remove_leftovers(folder: Path = FOLDER) -> None:
+async def remove_orphaned_networks(folder: Path = MARKER_DIRECTORY) -> None:
     if not os.path.isdir(folder):  # noqa: ASYNC240
         return
-    for path, data_dir in abandoned(folder).items():
+    for path, data_dir in find_abandoned_markers(folder).items():
         try:
-            await _release(data_dir)
+            await _release_cluster_network(data_dir)
         except OSError as error:
             log.warning("a deleted cluster has left routes", data_dir=str(data_dir), reason=str(error))
         else:
@@ -73,18 +73,18 @@ async def remove_leftovers(folder: Path = FOLDER) -> None:
             log.info("removed the network of a deleted cluster", data_dir=str(data_dir))
 
 
-async def _release(data_dir: Path) -> None:
-    """Raises ``OSError``."""
+async def _release_cluster_network(data_dir: Path) -> None:
+    """Remove the routes, bridges and rules of the cluster in ``data_dir``. Raises ``OSError``."""
     from orchestrator.composition.remains import release_network
     from orchestrator.proxy.addresses import RoutedAddresses
     from orchestrator.proxy.errors import RulesError
-    from orchestrator.proxy.nftables.kernel import load
-    from orchestrator.proxy.nftables.ruleset import Ruleset, replacement
+    from orchestrator.proxy.nftables.kernel import load_commands
+    from orchestrator.proxy.nftables.ruleset import Ruleset, build_replace_commands
 
     await RoutedAddresses(owner=str(data_dir)).release()
     await release_network(data_dir)
-    tables = (f"inet {prefix}{owner(data_dir)}" for prefix in (POLICY_RULES, SERVICE_RULES))
+    tables = (f"inet {prefix}{compute_owner_hash(data_dir)}" for prefix in (POLICY_RULES, SERVICE_RULES))
     try:
-        await load("".join(replacement(table, Ruleset()) for table in tables))
+        await load_commands("".join(build_replace_commands(table, Ruleset()) for table in tables))
     except RulesError as error:
         log.warning("rules remain in the kernel", reason=str(error))

@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 from actors import Ref
-from orchestrator.client.coalescer import Coalescer
+from orchestrator.client.coalescer import BatchCoalescer
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import ClientRequest, Identity
 
 
-class Mailboxes:
-    """One per process. It batches the writes that the process's clients make in one event loop iteration."""
+class MailboxTransportFactory:
+    """Creates the mailbox transports of one process, and batches the writes that its clients make in one event loop
+    iteration."""
 
     def __init__(self, api: Ref[ClientRequest]) -> None:
         self._api = api
-        self._coalescer = Coalescer(api)
+        self._coalescer = BatchCoalescer(api)
 
-    def transport(self, identity: Identity) -> MailboxTransport:
+    def create_transport(self, identity: Identity) -> MailboxTransport:
         return MailboxTransport(self._api, identity, self._coalescer)

@@ -14,14 +14,14 @@ import socket
 from collections.abc import Callable, Collection
 from typing import Any
 
-from orchestrator.composition.second_family import NODES, subnet
-from orchestrator.kubelet.runtime.process.bridge import AT_ONCE, free_network
-from orchestrator.proxy.addresses import own_routes, replace_routes
+from orchestrator.composition.second_family import NODES_SUBNET, derive_ipv6_subnet
+from orchestrator.kubelet.runtime.process.bridge import IFA_F_NODAD, find_free_network
+from orchestrator.proxy.addresses import list_own_routes, replace_routes
 
 POOL = ipaddress.IPv4Network("10.112.0.0/12")
 """The range from which each cluster takes one subnet for the addresses of its nodes."""
-PREFIX = 20
-PROTOCOL = 192
+PREFIX_LENGTH = 20
+ROUTE_PROTOCOL = 192
 """A routing protocol number that no routing daemon uses. It marks the routes of nodes."""
 
 
@@ -32,40 +32,42 @@ class NodeAddresses:
     """
 
     def __init__(self, owner: str) -> None:
-        self._number = int.from_bytes(hashlib.sha256(owner.encode()).digest()[:4], "big")
-        self._ipv6 = subnet(owner, NODES)
+        self._route_metric = int.from_bytes(hashlib.sha256(owner.encode()).digest()[:4], "big")
+        self._ipv6 = derive_ipv6_subnet(owner, NODES_SUBNET)
 
     async def prepare(self) -> ipaddress.IPv4Network:
         """Add a local route for a free network of ``POOL``, or reuse an earlier daemon's. Raises ``OSError``."""
-        return await asyncio.to_thread(_with_netlink, self._prepare)
+        return await asyncio.to_thread(_with_netlink, self._add_local_route)
 
     async def prepare_ipv6(self, addresses: Collection[str]) -> None:
         """Make ``addresses`` the only ones of the cluster's IPv6 subnet on ``lo``. Raises ``OSError``."""
-        await asyncio.to_thread(_with_netlink, lambda netlink: self._put_ipv6(netlink, addresses))
+        await asyncio.to_thread(_with_netlink, lambda netlink: self._sync_ipv6_addresses(netlink, addresses))
 
     async def release(self) -> None:
-        await asyncio.to_thread(_with_netlink, self._release)
+        await asyncio.to_thread(_with_netlink, self._remove_local_route)
         await self.prepare_ipv6(())
 
-    def _prepare(self, netlink: Any) -> ipaddress.IPv4Network:
-        for held in own_routes(netlink, PROTOCOL, self._number):
-            return ipaddress.IPv4Network(held)
-        network = free_network(netlink, POOL, PREFIX, self._number)
-        replace_routes(netlink, PROTOCOL, self._number, str(network))
+    def _add_local_route(self, netlink: Any) -> ipaddress.IPv4Network:
+        for existing in list_own_routes(netlink, ROUTE_PROTOCOL, self._route_metric):
+            return ipaddress.IPv4Network(existing)
+        network = find_free_network(netlink, POOL, PREFIX_LENGTH, self._route_metric)
+        replace_routes(netlink, ROUTE_PROTOCOL, self._route_metric, str(network))
         return network
 
-    def _release(self, netlink: Any) -> None:
-        replace_routes(netlink, PROTOCOL, self._number)
+    def _remove_local_route(self, netlink: Any) -> None:
+        replace_routes(netlink, ROUTE_PROTOCOL, self._route_metric)
 
-    def _put_ipv6(self, netlink: Any, wanted: Collection[str]) -> None:
+    def _sync_ipv6_addresses(self, netlink: Any, wanted: Collection[str]) -> None:
         [index] = netlink.link_lookup(ifname="lo")
-        every = [one.get_attr("IFA_ADDRESS") for one in netlink.get_addr(family=socket.AF_INET6, index=index)]
-        held = {text for text in every if ":" in text and ipaddress.IPv6Address(text) in self._ipv6}
-        for address in held.difference(wanted):
+        all_addresses = [
+            entry.get_attr("IFA_ADDRESS") for entry in netlink.get_addr(family=socket.AF_INET6, index=index)
+        ]
+        current = {text for text in all_addresses if ":" in text and ipaddress.IPv6Address(text) in self._ipv6}
+        for address in current.difference(wanted):
             netlink.addr("del", index=index, address=address, prefixlen=128)
-        for address in set(wanted) - held:
+        for address in set(wanted) - current:
             # A preferred lifetime of 0 keeps outgoing connections from using the address as their source.
-            netlink.addr("add", index=index, address=address, prefixlen=128, flags=AT_ONCE, preferred=0)
+            netlink.addr("add", index=index, address=address, prefixlen=128, flags=IFA_F_NODAD, preferred=0)
 
 
 def _with_netlink(call: Callable[[Any], Any]) -> Any:

@@ -7,26 +7,26 @@ from typing import TYPE_CHECKING
 
 from orchestrator.daemon.config import ClusterConfig
 from orchestrator.kubelet.node import NodeConfig
-from orchestrator.kubelet.settings import USUAL, NodeSettings
+from orchestrator.kubelet.settings import DEFAULT_SETTINGS, NodeSettings
 
 if TYPE_CHECKING:
-    from orchestrator.kubelet.static.manifests import Manifests
+    from orchestrator.kubelet.static.manifests import ManifestReader
 
 
-def node_settings(config: ClusterConfig, name: str = "") -> NodeSettings:
+def load_node_settings(config: ClusterConfig, name: str = "") -> NodeSettings:
     """The kubelet settings of one node, or without a name the settings common to all nodes. Raises ``ConfigError``."""
     if not config.kubelet:
-        return USUAL
-    from orchestrator.daemon.kubelet_settings import settings_of
+        return DEFAULT_SETTINGS
+    from orchestrator.daemon.kubelet_settings import read_node_settings
 
-    return settings_of(config.kubelet, name)
+    return read_node_settings(config.kubelet, name)
 
 
-def manifests_of(config: NodeConfig) -> Manifests | None:
+def open_static_manifests(config: NodeConfig) -> ManifestReader | None:
     """The files of the node's static pods; None if the node has no static pod path."""
     if not config.settings.static_pod_path:
         return None
-    from orchestrator.apiserver.nodes.references import first_reference
-    from orchestrator.kubelet.static.manifests import Manifests
+    from orchestrator.apiserver.nodes.references import find_api_reference
+    from orchestrator.kubelet.static.manifests import ManifestReader
 
-    return Manifests(Path(config.settings.static_pod_path), config.name, first_reference)
+    return ManifestReader(Path(config.settings.static_pod_path), config.name, find_api_reference)

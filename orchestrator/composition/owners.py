@@ -5,14 +5,14 @@ from __future__ import annotations
 import hashlib
 from pathlib import Path
 
-CONTAINERS = "containers"
+CONTAINERS_DIRECTORY = "containers"
 """The directory of a node that runs containers on Docker."""
-CRI = "cri"
+CRI_DIRECTORY = "cri"
 """The directory of a node that runs containers with containerd or CRI-O."""
-NETWORK = "network"
+NETWORK_DIRECTORY = "network"
 """The directory of a cluster whose Services have their addresses in the network container."""
 
 
-def owner(data_dir: Path | None) -> str:
+def compute_owner_hash(data_dir: Path | None) -> str:
     """A hash of the data directory. The container labels of all its nodes begin with it."""
     return hashlib.sha256(str(data_dir).encode()).hexdigest()[:12]

@@ -16,44 +16,44 @@ MAX_WORKERS = 32
 """The maximum number of worker processes of a cluster. Each needs memory for its interpreter and informer caches."""
 
 
-def controller_part(name: str) -> str:
+def format_controller_part(name: str) -> str:
     """A controller's name in ``--place``, which is the same as its name in kube-controller-manager."""
     return f"{name}-controller"
 
 
-CONTROLLERS_BY_PART = {controller_part(entry.name): entry for entry in CONTROLLERS}
+CONTROLLERS_BY_PART = {format_controller_part(entry.name): entry for entry in CONTROLLERS}
 CONTROLLER_PARTS = tuple(CONTROLLERS_BY_PART)
 PARTS = ("scheduler", *CONTROLLER_PARTS, "kubelets", "proxy", "dns", "ingress", "door")
 GROUPS = {"controllers": CONTROLLER_PARTS, "all": PARTS}
 """Names that each stand for a group of components in ``--place``."""
 
 
-def parse(text: str) -> dict[str, str]:
+def parse_placement(text: str) -> dict[str, str]:
     """Parse ``component=process,...``. Raises ConfigError."""
-    return check(dict(_pair(item.strip()) for item in text.split(",") if item.strip()))
+    return validate_placement(dict(_parse_assignment(item.strip()) for item in text.split(",") if item.strip()))
 
 
-def check(placed: Mapping[str, str]) -> dict[str, str]:
+def validate_placement(placed: Mapping[str, str]) -> dict[str, str]:
     """The process of each component, with groups expanded. Raises ConfigError for an unknown component."""
-    found: dict[str, str] = {}
+    process_by_part: dict[str, str] = {}
     for part in sorted(placed, key=lambda name: name not in GROUPS):  # a component's own entry overrides its group's
         process = placed[part]
         if part not in PARTS and part not in GROUPS:
             raise ConfigError("place", f"expected one of {', '.join([*GROUPS, *PARTS])}, found {part!r}")
         if not process.replace("-", "").isalnum() or process == "podium":
             raise ConfigError("place", f"expected the name of a worker process for {part}, found {process!r}")
-        found.update(dict.fromkeys(GROUPS.get(part, (part,)), process))
-    if len(workers(found.values())) > MAX_WORKERS:
+        process_by_part.update(dict.fromkeys(GROUPS.get(part, (part,)), process))
+    if len(list_worker_processes(process_by_part.values())) > MAX_WORKERS:
         raise ConfigError("place", f"expected at most {MAX_WORKERS} worker processes")
-    return found
+    return process_by_part
 
 
-def workers(processes: Iterable[str]) -> list[str]:
+def list_worker_processes(processes: Iterable[str]) -> list[str]:
     """The distinct worker processes, in order of first use."""
     return list(dict.fromkeys(processes))
 
 
-def _pair(item: str) -> tuple[str, str]:
+def _parse_assignment(item: str) -> tuple[str, str]:
     part, equals, process = item.partition("=")
     if not equals:
         raise ConfigError("place", f"expected PART=PROCESS, found {item!r}")

@@ -5,26 +5,26 @@ from __future__ import annotations
 from datetime import UTC, datetime
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.certs import Pair, make_client
+from orchestrator.apiserver.certs import CertKeyPair, make_client_cert
 from orchestrator.apiserver.kubelets.paths import API_SERVER
 from orchestrator.apiserver.rbac import SUPERUSERS
 from orchestrator.client.cache import Cache
-from orchestrator.kubelet.remote.door import KubeletDoor
+from orchestrator.kubelet.remote.door import KubeletClient
 from orchestrator.kubelet.remote.kubelet import RemoteKubelet
 
 
-def remote_kubelet(name: str, nodes: Cache, authority: Pair) -> RemoteKubelet:
+def create_remote_kubelet(name: str, nodes: Cache, authority: CertKeyPair) -> RemoteKubelet:
     """Create the proxy actor for the kubelet of the node ``name``, whose Node object is in ``nodes``.
 
     ``authority`` signs the client certificate that the API server presents for each connection.
     """
 
-    def find() -> Object | None:
+    def get_node_object() -> Object | None:
         view = nodes.get_key(name)
         return None if view is None else view.object
 
-    def make_pair() -> tuple[bytes, bytes]:
-        made = make_client(authority, datetime.now(UTC), API_SERVER.user, (SUPERUSERS,))
-        return made.certificate, made.key
+    def issue_client_certificate() -> tuple[bytes, bytes]:
+        pair = make_client_cert(authority, datetime.now(UTC), API_SERVER.user, (SUPERUSERS,))
+        return pair.certificate, pair.key
 
-    return RemoteKubelet(KubeletDoor(name, find, make_pair))
+    return RemoteKubelet(KubeletClient(name, get_node_object, issue_client_certificate))

@@ -6,32 +6,39 @@ from collections.abc import Collection
 
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.client import Client
-from orchestrator.client.joining import JOINED, note, removed_at
+from orchestrator.client.joining import JOINED_NODES_CONFIGMAP, format_join_entry, parse_removal_time
 from orchestrator.client.kinds import CONFIGMAPS
 
 NAMESPACE = "kube-system"
 
 
-async def record(client: Client, nodes: Collection[str], now: float) -> None:
+async def write_join_record(client: Client, nodes: Collection[str], now: float) -> None:
     """Record that ``nodes`` exist and that all other recorded nodes are gone. Raises the client's errors."""
     try:
-        held = (await client.get(CONFIGMAPS, JOINED, NAMESPACE)).get("data") or {}
-    except StatusError as refused:
-        if refused.code != 404:
+        current = (await client.get(CONFIGMAPS, JOINED_NODES_CONFIGMAP, NAMESPACE)).get("data") or {}
+    except StatusError as error:
+        if error.code != 404:
             raise
         if nodes:
-            await client.create(CONFIGMAPS, {"metadata": {"name": JOINED}, "data": noted({}, nodes, now)}, NAMESPACE)
+            await client.create(
+                CONFIGMAPS,
+                {"metadata": {"name": JOINED_NODES_CONFIGMAP}, "data": update_join_entries({}, nodes, now)},
+                NAMESPACE,
+            )
         return
-    wanted = noted(held, nodes, now)
-    if wanted != held:
-        await client.patch(CONFIGMAPS, JOINED, NAMESPACE, {"data": wanted})
+    desired = update_join_entries(current, nodes, now)
+    if desired != current:
+        await client.patch(CONFIGMAPS, JOINED_NODES_CONFIGMAP, NAMESPACE, {"data": desired})
 
 
-def noted(held: dict[str, str], nodes: Collection[str], now: float) -> dict[str, str]:
-    """Update the per-node records ``held``: mark ``nodes`` as joined, and other joined nodes as removed at ``now``."""
-    found = {}
-    for name in {**held, **dict.fromkeys(nodes, "")}:
-        before = held.get(name, "")
-        gone = before.startswith("joined") and name not in nodes
-        found[name] = note(joined=name in nodes, removed=now if gone else removed_at(before))
-    return found
+def update_join_entries(current: dict[str, str], nodes: Collection[str], now: float) -> dict[str, str]:
+    """Update the per-node records ``current``: mark ``nodes`` as joined, and other joined nodes as removed at
+    ``now``."""
+    entries = {}
+    for name in {**current, **dict.fromkeys(nodes, "")}:
+        before = current.get(name, "")
+        was_removed = before.startswith("joined") and name not in nodes
+        entries[name] = format_join_entry(
+            joined=name in nodes, removed=now if was_removed else parse_removal_time(before)
+        )
+    return entries

@@ -7,35 +7,37 @@ from collections.abc import Collection
 from functools import partial
 
 from actors import ChildSpec
-from orchestrator.composition.components import Components
-from orchestrator.composition.specs import member_spec
+from orchestrator.composition.components import ComponentFactory
+from orchestrator.composition.specs import build_component_spec
 from orchestrator.daemon.config import ClusterConfig
-from orchestrator.routing.actor import Router
-from orchestrator.routing.kernel import Kernel
+from orchestrator.routing.actor import NodeRouter
+from orchestrator.routing.kernel import KernelRoutes
 
 
-def router(components: Components, config: ClusterConfig, own: Collection[str], server: str) -> list[ChildSpec]:
-    """The spec of the ``Router`` actor, to which ``own`` and ``server`` are passed.
+def build_router_specs(
+    components: ComponentFactory, config: ClusterConfig, own: Collection[str], server: str
+) -> list[ChildSpec]:
+    """The spec of the ``NodeRouter`` actor, to which ``own`` and ``server`` are passed.
 
     The list is empty if the pods have no addresses that other machines could reach.
     """
-    kernel = _kernel(components, config)
+    kernel = _create_kernel_routes(components, config)
     if kernel is None:
         return []
-    return [member_spec(partial(Router, components.informers, own, server, kernel.replace), "routes")]
+    return [build_component_spec(partial(NodeRouter, components.informers, own, server, kernel.replace), "routes")]
 
 
-async def release_routes(components: Components, config: ClusterConfig) -> None:
+async def release_routes(components: ComponentFactory, config: ClusterConfig) -> None:
     """Remove the routes, unless pods continue to run and need them."""
-    kernel = None if components.nodes.keep_containers else _kernel(components, config)
+    kernel = None if components.nodes.keep_containers else _create_kernel_routes(components, config)
     if kernel is not None:
         await asyncio.to_thread(kernel.replace, {})
 
 
-def _kernel(components: Components, config: ClusterConfig) -> Kernel | None:
+def _create_kernel_routes(components: ComponentFactory, config: ClusterConfig) -> KernelRoutes | None:
     networks, bridge = components.nodes.pod_networks, components.nodes.pod_bridge
     if not networks or not bridge:
         return None
-    second = components.nodes.pod_ipv6_network
+    ipv6_network = components.nodes.pod_ipv6_network
     authority = components.server_config.authority
-    return Kernel(str(config.data_dir), str(networks[0]), bridge, authority, str(second or ""))
+    return KernelRoutes(str(config.data_dir), str(networks[0]), bridge, authority, str(ipv6_network or ""))

@@ -8,16 +8,16 @@ from pathlib import Path
 
 from orchestrator.daemon.config import ClusterConfig
 from orchestrator.daemon.errors import ConfigError
-from orchestrator.daemon.machine import INTERNAL
+from orchestrator.daemon.machine import INTERNAL_INTERFACE_PREFIXES
 
-SETTINGS = Path("/proc/sys/net/ipv6/conf")
-DISABLED = SETTINGS / "lo/disable_ipv6"
-PODS, NODES, MACHINES = 1, 2, 256
+IPV6_SYSCTL_DIRECTORY = Path("/proc/sys/net/ipv6/conf")
+DISABLE_IPV6_FILE = IPV6_SYSCTL_DIRECTORY / "lo/disable_ipv6"
+PODS_SUBNET, NODES_SUBNET, FIRST_MACHINE_SUBNET = 1, 2, 256
 """Subnet numbers in the cluster's IPv6 prefix: this machine's pods, its nodes, and the first for other machines."""
 
 
-def check_machine(config: ClusterConfig, *, routed: bool, disabled: Path = DISABLED) -> None:
-    """Raises ``ConfigError`` if real nodes of this machine cannot have IPv6 addresses."""
+def check_dual_stack_support(config: ClusterConfig, *, routed: bool, disabled: Path = DISABLE_IPV6_FILE) -> None:
+    """Check that real nodes of this machine can have IPv6 addresses. Raises ``ConfigError`` if they cannot."""
     if config.service_ipv6 is None:
         return
     if not routed:
@@ -30,11 +30,11 @@ def check_machine(config: ClusterConfig, *, routed: bool, disabled: Path = DISAB
         raise ConfigError("podCIDR", f"{text}, found {config.pod_ipv6}")
 
 
-def has_ipv6(disabled: Path = DISABLED) -> bool:
+def has_ipv6(disabled: Path = DISABLE_IPV6_FILE) -> bool:
     return disabled.exists() and disabled.read_text().strip() == "0"
 
 
-def forward_ipv6(settings: Path = SETTINGS) -> None:
+def enable_ipv6_forwarding(settings: Path = IPV6_SYSCTL_DIRECTORY) -> None:
     """Enable IPv6 forwarding between pods and Services. Raises ``OSError``.
 
     A forwarding machine ignores router advertisements unless ``accept_ra`` is 2, so external interfaces that accept
@@ -43,27 +43,37 @@ def forward_ipv6(settings: Path = SETTINGS) -> None:
     if (settings / "all/forwarding").read_text().strip() == "1":
         return
     for interface in settings.iterdir():
-        outside = interface.name not in ("all", "default") and not interface.name.startswith(INTERNAL)
+        outside = interface.name not in ("all", "default") and not interface.name.startswith(
+            INTERNAL_INTERFACE_PREFIXES
+        )
         if outside and (interface / "accept_ra").read_text().strip() == "1":
             (interface / "accept_ra").write_text("2")
     (settings / "all/forwarding").write_text("1")
 
 
-def machine_pool(config: ClusterConfig) -> IPv6Network | None:
+def get_machine_ipv6_pool(config: ClusterConfig) -> IPv6Network | None:
     """The IPv6 range from which each joining machine gets a subnet for its pods; None without IPv6."""
-    return None if config.service_ipv6 is None else subnet(str(config.data_dir), MACHINES).supernet(new_prefix=56)
+    return (
+        None
+        if config.service_ipv6 is None
+        else derive_ipv6_subnet(str(config.data_dir), FIRST_MACHINE_SUBNET).supernet(new_prefix=56)
+    )
 
 
-def pod_range(config: ClusterConfig) -> IPv6Network | None:
+def get_pod_ipv6_range(config: ClusterConfig) -> IPv6Network | None:
     """The IPv6 range of pods; None in a cluster with one family."""
-    return None if config.service_ipv6 is None else config.pod_ipv6 or subnet(str(config.data_dir), PODS)
+    return (
+        None
+        if config.service_ipv6 is None
+        else config.pod_ipv6 or derive_ipv6_subnet(str(config.data_dir), PODS_SUBNET)
+    )
 
 
-def node_range(config: ClusterConfig) -> IPv6Network | None:
-    return None if config.service_ipv6 is None else subnet(str(config.data_dir), NODES)
+def get_node_ipv6_range(config: ClusterConfig) -> IPv6Network | None:
+    return None if config.service_ipv6 is None else derive_ipv6_subnet(str(config.data_dir), NODES_SUBNET)
 
 
-def subnet(owner: str, number: int) -> IPv6Network:
+def derive_ipv6_subnet(owner: str, number: int) -> IPv6Network:
     """The /64 subnet ``number`` of a unique local prefix (RFC 4193) derived from the data directory ``owner``."""
     site = int.from_bytes(hashlib.sha256(owner.encode()).digest()[:5], "big")
     return IPv6Network(((0xFD << 120) | (site << 80) | (number << 64), 64))

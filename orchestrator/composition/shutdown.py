@@ -9,55 +9,55 @@ from pathlib import Path
 
 from actors import ActorError, Clock, Ref
 from actors.many import ask_many
-from orchestrator.composition.membership import node_names
-from orchestrator.composition.node_settings import node_settings
-from orchestrator.composition.stopping import ANSWER_SECONDS, POLL_SECONDS, Stopping
+from orchestrator.composition.membership import list_node_names
+from orchestrator.composition.node_settings import load_node_settings
+from orchestrator.composition.stopping import POLL_SECONDS, REPLY_SECONDS, PodStopOptions
 from orchestrator.daemon import shutdown_order
 from orchestrator.daemon.config import ClusterConfig
 from orchestrator.kubelet.messages import ShutDown
 
 SYSTEMD = Path("/run/systemd/system")
 """Exists if systemd has booted the machine (sd_booted(3))."""
-MAX_SILENCES = 4
+MAX_MISSED_REPLIES = 4
 """The number of unanswered requests in a row after which the shutdown stops waiting for a kubelet.
 
 A kubelet that is waiting for an unreachable API server misses three requests.
 """
 
 
-async def is_shutdown(config: ClusterConfig) -> bool:
+async def is_machine_shutting_down(config: ClusterConfig) -> bool:
     """Whether the machine is shutting down, according to ``podium down --shutdown`` or systemd.
 
     systemd is asked only if a node has a shutdown grace period.
     """
     assert config.data_dir is not None
-    if shutdown_order.take(config.data_dir):
+    if shutdown_order.consume_shutdown_request(config.data_dir):
         return True
-    if not config.kubelet or not any(node_settings(config, name).shutdown for name in node_names(config)):
+    if not config.kubelet or not any(load_node_settings(config, name).shutdown for name in list_node_names(config)):
         return False
-    return await asyncio.to_thread(lambda: SYSTEMD.is_dir() and system_state() == "stopping")
+    return await asyncio.to_thread(lambda: SYSTEMD.is_dir() and read_systemd_state() == "stopping")
 
 
-def system_state() -> str:
+def read_systemd_state() -> str:
     """The output of ``systemctl is-system-running``; "" if the command cannot be run or times out."""
     command = ["systemctl", "is-system-running"]
     try:
-        return subprocess.run(command, capture_output=True, text=True, timeout=ANSWER_SECONDS).stdout.strip()
+        return subprocess.run(command, capture_output=True, text=True, timeout=REPLY_SECONDS).stdout.strip()
     except (OSError, subprocess.TimeoutExpired):
         return ""
 
 
-async def shut_down(kubelets: Sequence[Ref[ShutDown]], stopping: Stopping, clock: Clock) -> None:
+async def shut_down_nodes(kubelets: Sequence[Ref[ShutDown]], stopping: PodStopOptions, clock: Clock) -> None:
     """Run the graceful node shutdown on all kubelets, and wait until it ends or ``stopping.seconds`` have passed."""
     began = clock.monotonic()
-    total = silences = 0
+    total = missed_replies = 0
     while True:
-        answers = await ask_many(kubelets, ShutDown(), ANSWER_SECONDS)
-        left = [title for answer in answers if not isinstance(answer, ActorError) for title in answer]
-        silences = silences + 1 if any(isinstance(answer, ActorError) for answer in answers) else 0
-        if not (left or 0 < silences < MAX_SILENCES) or clock.monotonic() - began >= stopping.seconds:
+        replies = await ask_many(kubelets, ShutDown(), REPLY_SECONDS)
+        running = [title for reply in replies if not isinstance(reply, ActorError) for title in reply]
+        missed_replies = missed_replies + 1 if any(isinstance(reply, ActorError) for reply in replies) else 0
+        if not (running or 0 < missed_replies < MAX_MISSED_REPLIES) or clock.monotonic() - began >= stopping.seconds:
             return
-        if left:
-            total = max(total, len(left))
-            stopping.say(f"{len(left)} of {total} pods still run, such as {left[0]}")
+        if running:
+            total = max(total, len(running))
+            stopping.report_progress(f"{len(running)} of {total} pods still run, such as {running[0]}")
         await clock.sleep(POLL_SECONDS)

@@ -14,9 +14,9 @@ WATCHER_MAILBOX = Mailbox(capacity=4096)
 RESTART_BACKOFF = Backoff(initial=0.05, maximum=10.0)
 
 
-def group(strategy: Any, *children: ChildSpec) -> Supervisor:
+def build_supervisor(strategy: Any, *children: ChildSpec) -> Supervisor:
     return Supervisor(strategy=strategy, intensity=RESTARTS, children=children)
 
 
-def member_spec(make: Callable[..., Any], name: str, *args: Any) -> ChildSpec:
+def build_component_spec(make: Callable[..., Any], name: str, *args: Any) -> ChildSpec:
     return child(make, *args, name=name, mailbox=WATCHER_MAILBOX, backoff=RESTART_BACKOFF)

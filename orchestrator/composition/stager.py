@@ -8,23 +8,27 @@ from actors import ChildSpec
 from orchestrator.client.client import Client
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import Kind
-from orchestrator.client.recorder import Recorder
+from orchestrator.client.recorder import EventRecorder
 from orchestrator.composition.nodes import NodeFactory
-from orchestrator.composition.specs import member_spec
+from orchestrator.composition.specs import build_component_spec
 
-NAME = "stages.kwok.x-k8s.io"
+STAGE_RESOURCE = "stages.kwok.x-k8s.io"
 
 
-def stage_controllers(
-    client: Client, informers: Informers, recorder: Recorder, nodes: NodeFactory, kinds: Sequence[Kind]
+def build_stage_controller_specs(
+    client: Client, informers: Informers, recorder: EventRecorder, nodes: NodeFactory, kinds: Sequence[Kind]
 ) -> list[ChildSpec]:
     """The specs of the actors that apply KWOK Stages; an empty list while the kind Stage is not defined."""
-    if not any(kind.label == NAME for kind in kinds):
+    if not any(kind.label == STAGE_RESOURCE for kind in kinds):
         return []
     from orchestrator.controllers.stages.player import NodeStages, PodStages
 
-    claims, address = nodes.claims, nodes.world.address
+    claims, address = nodes.claims, nodes.world.allocate_address
     return [
-        member_spec(lambda: PodStages(client, informers, recorder, claims=claims, address=address), "pod-stages"),
-        member_spec(lambda: NodeStages(client, informers, recorder, claims=claims, address=address), "node-stages"),
+        build_component_spec(
+            lambda: PodStages(client, informers, recorder, claims=claims, address=address), "pod-stages"
+        ),
+        build_component_spec(
+            lambda: NodeStages(client, informers, recorder, claims=claims, address=address), "node-stages"
+        ),
     ]

@@ -12,10 +12,10 @@ from actors.log import Log
 from actors.many import ask_many
 from orchestrator.kubelet.messages import StopPods
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import Runtime, State
+from orchestrator.kubelet.runtime.runtime import RunState, Runtime
 
 POLL_SECONDS = 0.1
-ANSWER_SECONDS = 5.0
+REPLY_SECONDS = 5.0
 """How long a kubelet may take to say which pods still run."""
 KILL_SECONDS = 3.0
 """The extra time that kubelets get, after the deadline for stopping pods, to kill the remaining containers."""
@@ -28,74 +28,79 @@ log = Log(name="orchestrator.nodes")
 
 
 @dataclass
-class Stopping:
+class PodStopOptions:
     """How pods are stopped. ``seconds`` may be lowered while the stop is in progress."""
 
     seconds: float = 3.0
     """The maximum time that pods get to end."""
-    say: Callable[[str], None] = lambda text: None
+    report_progress: Callable[[str], None] = lambda text: None
     """Called with progress messages, such as ``2 of 50 pods still run``."""
 
 
-async def stop_pods(kubelets: Sequence[Ref[StopPods]], stopping: Stopping, clock: Clock) -> None:
+async def stop_pods(kubelets: Sequence[Ref[StopPods]], stopping: PodStopOptions, clock: Clock) -> None:
     """Let the kubelets stop all pods side by side, with their hooks and grace periods."""
     began = clock.monotonic()
     total = 0
     while True:
-        left = began + stopping.seconds - clock.monotonic()
-        answers = await ask_many(kubelets, StopPods(seconds=max(left, 0.0)), ANSWER_SECONDS)
+        remaining = began + stopping.seconds - clock.monotonic()
+        replies = await ask_many(kubelets, StopPods(seconds=max(remaining, 0.0)), REPLY_SECONDS)
         # A kubelet that does not answer stops nothing. Its containers are stopped by ``remove_pods``.
-        running = [title for answer in answers if not isinstance(answer, ActorError) for title in answer]
+        running = [title for reply in replies if not isinstance(reply, ActorError) for title in reply]
         total = max(total, len(running))
-        if not running or left < -KILL_SECONDS:
+        if not running or remaining < -KILL_SECONDS:
             return
-        stopping.say(f"{len(running)} of {total} pods still run, such as {running[0]}")
+        stopping.report_progress(f"{len(running)} of {total} pods still run, such as {running[0]}")
         await clock.sleep(POLL_SECONDS)
 
 
-async def remove_pods(runtime: Runtime, stopping: Stopping) -> None:
+async def remove_pods(runtime: Runtime, stopping: PodStopOptions) -> None:
     """Remove all pods of a runtime. Containers that no kubelet has stopped get a signal before they are killed."""
     try:
         await runtime.start(lambda uid: None)
-        await _signal(runtime, min(stopping.seconds, SIGNAL_SECONDS))
-        await _remove(runtime, stopping)
+        await _signal_containers(runtime, min(stopping.seconds, SIGNAL_SECONDS))
+        await _remove_all_pods(runtime, stopping)
     except RuntimeFailure as failure:
         log.error("containers remain", reason=failure.message)
     finally:
         await runtime.close()
 
 
-async def _signal(runtime: Runtime, seconds: float) -> None:
+async def _signal_containers(runtime: Runtime, seconds: float) -> None:
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(seconds):
-            running = await _running(runtime)
-            await asyncio.gather(*(runtime.stop_container(one) for one in running))
+            running = await _list_running_containers(runtime)
+            await asyncio.gather(*(runtime.stop_container(container_id) for container_id in running))
             while running:
                 await asyncio.sleep(POLL_SECONDS)
-                running = await _running(runtime)
+                running = await _list_running_containers(runtime)
 
 
-async def _running(runtime: Runtime) -> list[str]:
-    return [one.id for pod in await runtime.pods() for one in pod.containers if one.state is State.RUNNING]
+async def _list_running_containers(runtime: Runtime) -> list[str]:
+    return [
+        container.id
+        for pod in await runtime.pods()
+        for container in pod.containers
+        if container.state is RunState.RUNNING
+    ]
 
 
-async def _remove(runtime: Runtime, stopping: Stopping) -> None:
+async def _remove_all_pods(runtime: Runtime, stopping: PodStopOptions) -> None:
     pods = await runtime.pods()
-    left = len(pods)
-    places = asyncio.Semaphore(MAX_REMOVALS)
+    remaining = len(pods)
+    limit = asyncio.Semaphore(MAX_REMOVALS)
 
-    async def remove(uid: str) -> None:
-        nonlocal left
-        async with places:
+    async def remove_pod(uid: str) -> None:
+        nonlocal remaining
+        async with limit:
             try:
                 await runtime.remove_pod(uid)
             except RuntimeFailure as failure:
                 log.error("a pod remains", uid=uid, reason=failure.message)
                 return
-        left -= 1
-        if left:
-            stopping.say(f"{left} of {len(pods)} pods are still to be removed")
+        remaining -= 1
+        if remaining:
+            stopping.report_progress(f"{remaining} of {len(pods)} pods are still to be removed")
 
     async with asyncio.TaskGroup() as group:
         for pod in pods:
-            group.create_task(remove(pod.uid))
+            group.create_task(remove_pod(pod.uid))

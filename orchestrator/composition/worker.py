@@ -6,68 +6,71 @@ from collections.abc import Callable
 from typing import Any
 
 from actors import Actor, Ref, Supervisor, System, one_for_one
-from orchestrator.apiserver.certs import Pair
+from orchestrator.apiserver.certs import CertKeyPair
 from orchestrator.client.client import Client
 from orchestrator.client.informer import Informer
 from orchestrator.client.messages import InformerRequest
 from orchestrator.client.protocol import Identity
-from orchestrator.composition.components import Components
-from orchestrator.composition.mailboxes import Mailboxes
-from orchestrator.composition.specs import RESTARTS, member_spec
+from orchestrator.composition.components import ComponentFactory
+from orchestrator.composition.mailboxes import MailboxTransportFactory
+from orchestrator.composition.specs import RESTARTS, build_component_spec
 from orchestrator.daemon.config import ClusterConfig, settings
-from orchestrator.daemon.process import plain_logs, tune
-from orchestrator.memory.housekeeper import Housekeeper
+from orchestrator.daemon.process import configure_logging, tune_process
+from orchestrator.memory.housekeeper import MemoryHousekeeper
 
 
-async def set_up(system: System, home: str, document: dict[str, Any], facts: dict[str, Any]) -> Components:
+async def set_up(system: System, home: str, document: dict[str, Any], daemon_info: dict[str, Any]) -> ComponentFactory:
     """Prepare this process for components.
 
-    ``document`` has the settings; ``facts`` has the values that only the daemon knows.
+    ``document`` has the settings; ``daemon_info`` has the values that only the daemon knows.
     """
-    plain_logs()
-    tune()
-    config = ClusterConfig(**{**settings(document), "kernel": facts["kernel"]})
+    configure_logging()
+    tune_process()
+    config = ClusterConfig(**{**settings(document), "kernel": daemon_info["kernel"]})
     tls, ca, front_proxy = None, None, None
-    if facts["url"] and facts["door"]:
-        from orchestrator.composition.pki import prepare
+    if daemon_info["url"] and daemon_info["door"]:
+        from orchestrator.composition.pki import load_or_create_pki
 
-        keys = prepare(config, facts["url"], system.clock.time())
+        keys = load_or_create_pki(config, daemon_info["url"], system.clock.time())
         tls, front_proxy = keys.tls, keys.front_proxy
-    if facts["certificate"] and config.data_dir is not None:
-        ca = Pair.load(config.data_dir / "pki", "ca")
+    if daemon_info["certificate"] and config.data_dir is not None:
+        ca = CertKeyPair.load(config.data_dir / "pki", "ca")
     informers = await system.spawn(Supervisor(one_for_one, RESTARTS), name="informers")
 
     async def spawn_informer(make: Callable[[], Informer], name: str) -> Ref[InformerRequest]:
-        return await system.spawn(member_spec(make, name), parent=informers)
+        return await system.spawn(build_component_spec(make, name), parent=informers)
 
-    mailboxes = Mailboxes(system.ref("server/apiserver", home))
+    mailboxes = MailboxTransportFactory(system.ref("server/apiserver", home))
 
     def client_for(identity: Identity) -> Client:
-        return Client(mailboxes.transport(identity))
+        return Client(mailboxes.create_transport(identity))
 
-    components = Components(
+    components = ComponentFactory(
         system,
         config,
         home=home,
         client_for=client_for,
         spawn_informer=spawn_informer,
-        certificate=facts["certificate"],
+        certificate=daemon_info["certificate"],
         authority=ca,
         tls=tls,
         front_proxy=front_proxy,
     )
-    await system.spawn(member_spec(Housekeeper, "housekeeper"))
-    components.kubelet_ports = facts["ports"]
-    components.network.assume(
-        facts["reachable"], facts["node_network"], facts["pod_interfaces"], facts["node_ipv6_network"]
+    await system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
+    components.kubelet_ports = daemon_info["ports"]
+    components.network.adopt_settings(
+        daemon_info["reachable"],
+        daemon_info["node_network"],
+        daemon_info["pod_interfaces"],
+        daemon_info["node_ipv6_network"],
     )
-    if facts["kubelets"]:
+    if daemon_info["kubelets"]:
         await components.nodes.prepare()
     return components
 
 
-def member(components: Components, part: str) -> Actor:
+def member(components: ComponentFactory, part: str) -> Actor:
     """Create the component ``part`` in this worker process, at the request of its proxy in the daemon's process."""
-    make = components.maker(part)
-    assert make is not None, "only what the cluster has is placed"
-    return make()
+    factory = components.get_factory(part)
+    assert factory is not None, "only what the cluster has is placed"
+    return factory()

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from orchestrator.controllers.machinery.controller import Controller
 
 
-class Registered(msgspec.Struct, frozen=True):
+class ControllerEntry(msgspec.Struct, frozen=True):
     name: str
     found_at: str
     """``module:Class`` within this package. Imported when the controller starts, after the API server."""
@@ -24,8 +24,8 @@ class Registered(msgspec.Struct, frozen=True):
     @property
     def controller(self) -> type[Controller]:
         module, _, name = self.found_at.partition(":")
-        found: type[Controller] = getattr(import_module(f"orchestrator.controllers.{module}"), name)
-        return found
+        controller_class: type[Controller] = getattr(import_module(f"orchestrator.controllers.{module}"), name)
+        return controller_class
 
     @property
     def identity(self) -> Identity:
@@ -33,103 +33,107 @@ class Registered(msgspec.Struct, frozen=True):
         return Identity(f"system:serviceaccount:kube-system:{self.account}", groups)
 
 
-CONTROLLERS: list[Registered] = [
-    Registered("namespace", "accounts.namespace:Namespaces", "namespace-controller"),
-    Registered("serviceaccount", "accounts.serviceaccount:ServiceAccounts", "service-account-controller"),
-    Registered("root-ca", "accounts.root_ca:RootCertificates", "root-ca-cert-publisher", ("certificate",)),
-    Registered(
+CONTROLLERS: list[ControllerEntry] = [
+    ControllerEntry("namespace", "accounts.namespace:Namespaces", "namespace-controller"),
+    ControllerEntry("serviceaccount", "accounts.serviceaccount:ServiceAccounts", "service-account-controller"),
+    ControllerEntry("root-ca", "accounts.root_ca:RootCertificates", "root-ca-cert-publisher", ("certificate",)),
+    ControllerEntry(
         "token-secrets", "accounts.token_secrets:TokenSecrets", "serviceaccount-token-controller", ("certificate",)
     ),
-    Registered(
+    ControllerEntry(
         "customresourcedefinition",
         "machinery.crd:Definitions",
         "custom-resource-definition-controller",
     ),
-    Registered(
+    ControllerEntry(
         "certificate-signing",
         "accounts.certificate_signing:CertificateSigning",
         "certificate-controller",
         ("sign", "kubelet_of"),
     ),
-    Registered(
+    ControllerEntry(
         "trust-bundle",
         "accounts.trust_bundle:TrustBundles",
         "kube-apiserver-serving-clustertrustbundle-publisher",
         ("certificate",),
     ),
-    Registered("token-cleaner", "accounts.expiry:BootstrapTokens", "token-cleaner"),
-    Registered(
+    ControllerEntry("token-cleaner", "accounts.expiry:BootstrapTokens", "token-cleaner"),
+    ControllerEntry(
         "podcertificaterequest-cleaner", "accounts.expiry:PodCertificateRequests", "podcertificaterequestcleaner"
     ),
-    Registered("apiservice-registration", "machinery.api_services:ApiServices", "apiservice-registration-controller"),
-    Registered(
+    ControllerEntry(
+        "apiservice-registration", "machinery.api_services:ApiServices", "apiservice-registration-controller"
+    ),
+    ControllerEntry(
         "validatingadmissionpolicy-status",
         "machinery.policy_types:PolicyTypes",
         "validatingadmissionpolicy-status-controller",
     ),
-    Registered(
+    ControllerEntry(
         "storage-version-migrator",
         "machinery.storage_migration:StorageMigrations",
         "storage-version-migrator-controller",
     ),
-    Registered("deployment", "workloads.deployment:Deployments", "deployment-controller"),
-    Registered("replicaset", "workloads.replicaset:ReplicaSets", "replicaset-controller"),
-    Registered(
-        "replicationcontroller", "workloads.replicationcontroller:ReplicationControllers", "replication-controller"
+    ControllerEntry("deployment", "workloads.deployment:Deployments", "deployment-controller"),
+    ControllerEntry("replicaset", "workloads.replicaset:ReplicaSetController", "replicaset-controller"),
+    ControllerEntry(
+        "replicationcontroller", "workloads.replicationcontroller:ReplicationManager", "replication-controller"
     ),
-    Registered("statefulset", "workloads.statefulset:StatefulSets", "statefulset-controller"),
-    Registered("daemonset", "workloads.daemonset:DaemonSets", "daemon-set-controller"),
-    Registered("job", "jobs.job:Jobs", "job-controller"),
-    Registered("cronjob", "jobs.cronjob:CronJobs", "cronjob-controller"),
-    Registered(
+    ControllerEntry("statefulset", "workloads.statefulset:StatefulSetController", "statefulset-controller"),
+    ControllerEntry("daemonset", "workloads.daemonset:DaemonSets", "daemon-set-controller"),
+    ControllerEntry("job", "jobs.job:Jobs", "job-controller"),
+    ControllerEntry("cronjob", "jobs.cronjob:CronJobs", "cronjob-controller"),
+    ControllerEntry(
         "clusterrole-aggregation", "accounts.role_aggregation:RoleAggregation", "clusterrole-aggregation-controller"
     ),
-    Registered("endpointslice", "services.endpointslice:EndpointSlices", "endpointslice-controller"),
-    Registered(
+    ControllerEntry("endpointslice", "services.endpointslice:EndpointSlices", "endpointslice-controller"),
+    ControllerEntry(
         "endpointslice-mirroring",
         "services.endpointslice_mirror:EndpointSliceMirror",
         "endpointslicemirroring-controller",
     ),
-    Registered("network-policy", "services.network_policy:NetworkPolicies", "network-policy-controller", ("enforced",)),
-    Registered("service-cidr", "services.service_ranges:ServiceRanges", "service-cidrs-controller"),
-    Registered("ip-address", "services.ip_addresses:IpAddresses", "ip-address-controller"),
-    Registered(
+    ControllerEntry(
+        "network-policy", "services.network_policy:NetworkPolicies", "network-policy-controller", ("enforced",)
+    ),
+    ControllerEntry("service-cidr", "services.service_ranges:ServiceRanges", "service-cidrs-controller"),
+    ControllerEntry("ip-address", "services.ip_addresses:IpAddresses", "ip-address-controller"),
+    ControllerEntry(
         "load-balancer",
         "services.load_balancer:LoadBalancers",
         "service-controller",
         ("pool", "on_loopback", "first_port"),
     ),
-    Registered("endpoints", "services.endpoints:EndpointsWriter", "endpoint-controller"),
-    Registered("garbage-collector", "machinery.garbage:GarbageCollector", "generic-garbage-collector"),
-    Registered("node-ipam", "nodes.pod_ranges:PodRanges", "node-controller", ("second_pool",)),
-    Registered("node-lifecycle", "nodes.lifecycle:NodeLifecycle", "node-controller"),
-    Registered("taint-eviction", "nodes.taint_eviction:TaintEviction", "node-controller"),
-    Registered("pod-garbage-collector", "nodes.pod_gc:PodCollector", "pod-garbage-collector"),
-    Registered("disruption", "workloads.disruption:Disruption", "disruption-controller"),
-    Registered("resourcequota", "accounts.resource_quota:ResourceQuotas", "resourcequota-controller"),
-    Registered("ttl-after-finished", "jobs.ttl_after_finished:FinishedJobs", "ttl-after-finished-controller"),
-    Registered(
+    ControllerEntry("endpoints", "services.endpoints:EndpointsWriter", "endpoint-controller"),
+    ControllerEntry("garbage-collector", "machinery.garbage:GarbageCollector", "generic-garbage-collector"),
+    ControllerEntry("node-ipam", "nodes.pod_ranges:PodRanges", "node-controller", ("second_pool",)),
+    ControllerEntry("node-lifecycle", "nodes.lifecycle:NodeLifecycle", "node-controller"),
+    ControllerEntry("taint-eviction", "nodes.taint_eviction:TaintEviction", "node-controller"),
+    ControllerEntry("pod-garbage-collector", "nodes.pod_gc:PodCollector", "pod-garbage-collector"),
+    ControllerEntry("disruption", "workloads.disruption:DisruptionController", "disruption-controller"),
+    ControllerEntry("resourcequota", "accounts.resource_quota:ResourceQuotas", "resourcequota-controller"),
+    ControllerEntry("ttl-after-finished", "jobs.ttl_after_finished:FinishedJobs", "ttl-after-finished-controller"),
+    ControllerEntry(
         "horizontal-pod-autoscaler",
         "workloads.autoscaler:Autoscalers",
         "horizontal-pod-autoscaler",
         ("measure", "read_metrics"),
     ),
-    Registered("volume-binder", "volumes.binder:VolumeBinder", "persistent-volume-binder"),
-    Registered(
+    ControllerEntry("volume-binder", "volumes.binder:VolumeBinder", "persistent-volume-binder"),
+    ControllerEntry(
         "volume-provisioner",
         "volumes.provisioner:VolumeProvisioner",
         "persistent-volume-binder",
         ("base_path", "remove_directory"),
     ),
-    Registered("ephemeral-volume", "volumes.ephemeral:EphemeralVolumes", "ephemeral-volume-controller"),
-    Registered("volume-attachment", "volumes.attachment:VolumeAttachments", "attachdetach-controller"),
-    Registered("resource-claim", "devices.claims:ResourceClaims", "resource-claim-controller"),
-    Registered(
+    ControllerEntry("ephemeral-volume", "volumes.ephemeral:EphemeralVolumes", "ephemeral-volume-controller"),
+    ControllerEntry("volume-attachment", "volumes.attachment:VolumeAttachments", "attachdetach-controller"),
+    ControllerEntry("resource-claim", "devices.claims:ResourceClaims", "resource-claim-controller"),
+    ControllerEntry(
         "device-taint-eviction", "devices.taint_eviction:DeviceTaintEviction", "device-taint-eviction-controller"
     ),
-    Registered("claim-protection", "volumes.protection:ClaimProtection", "pvc-protection-controller"),
-    Registered("volume-protection", "volumes.protection:VolumeProtection", "pv-protection-controller"),
-    Registered(
+    ControllerEntry("claim-protection", "volumes.protection:ClaimProtection", "pvc-protection-controller"),
+    ControllerEntry("volume-protection", "volumes.protection:VolumeProtection", "pv-protection-controller"),
+    ControllerEntry(
         "attributes-protection",
         "volumes.protection:AttributesProtection",
         "volumeattributesclass-protection-controller",

@@ -7,23 +7,26 @@ from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from orchestrator.apimachinery.addresses import networks_of, pool_of
+from orchestrator.apimachinery.addresses import parse_address_pool, parse_networks
 from orchestrator.daemon.errors import ConfigError
-from orchestrator.store.archive.keeping import LEAST_BYTES, LEAST_SECONDS, Keeping
+from orchestrator.store.archive.keeping import MIN_BYTES, MIN_SECONDS, ArchiveRetention
 
 if TYPE_CHECKING:
     from orchestrator.scheduler.configuration import SchedulerConfiguration
 
 RUNTIMES = ("auto", "docker", "cri", "process", "simulated")
 DEFAULT_PORT = 6443
-ETCD = "etcd://"
+ETCD_SCHEME = "etcd://"
 MAX_NODES = 20_000
 """Limit of simulated nodes in one process, far above the largest cluster measured."""
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterConfig:
-    """Without ``data_dir`` all state is in memory. Without ``listen`` there is no HTTPS port."""
+    """The settings of a cluster.
+
+    Without ``data_dir`` all state is in memory. Without ``listen`` there is no HTTPS port.
+    """
 
     data_dir: Path | None = None
     listen: tuple[str, int] | None = None
@@ -73,7 +76,7 @@ class ClusterConfig:
     """Further host names and addresses in the certificate of the API server."""
     joins: bool = False
     """Whether this member joins an existing group: it has no vote until the group has added it."""
-    history: Keeping | None = None
+    history: ArchiveRetention | None = None
     """How much of the history of changes to record in ``data_dir``.
 
     If None, only the store's own history is kept. ``podium up`` turns recording on.
@@ -102,31 +105,35 @@ class ClusterConfig:
             raise ConfigError("members", f"expected them to name member {self.member}, found {sorted(self.members)}")
         if self.history and self.data_dir is None:
             raise ConfigError("history", "expected a data directory to record it in")
-        services = _networks("serviceCIDR", self.service_cidr, "10.96.0.0/12", any_order=not self.nodes)
-        pods = _networks("podCIDR", self.pod_cidr, "10.244.0.0/16") if self.pod_cidr else ()
+        services = _parse_networks("serviceCIDR", self.service_cidr, "10.96.0.0/12", any_order=not self.nodes)
+        pods = _parse_networks("podCIDR", self.pod_cidr, "10.244.0.0/16") if self.pod_cidr else ()
         if len(pods) > len(services):
             raise ConfigError("podCIDR", "expected one range, because serviceCIDR has no second one for IPv6")
 
-        self._check_pool(services)
+        self._check_balancer_pool(services)
 
-    def _check_pool(self, services: tuple[Any, ...]) -> None:
+    def _check_balancer_pool(self, services: tuple[Any, ...]) -> None:
         try:
             pool = self.balancer_pool
         except ValueError:
             text = f"expected addresses such as 192.168.1.240-192.168.1.250, found {self.load_balancer_addresses!r}"
             raise ConfigError("loadBalancerAddresses", text) from None
-        if any(one.version == 4 and one.overlaps(held) for one in services for held in pool):
+        if any(
+            service_network.version == 4 and service_network.overlaps(pool_network)
+            for service_network in services
+            for pool_network in pool
+        ):
             text = f"expected addresses outside of serviceCIDR, found {self.load_balancer_addresses!r}"
             raise ConfigError("loadBalancerAddresses", text)
 
     @property
     def balancer_pool(self) -> tuple[ipaddress.IPv4Network, ...]:
-        return pool_of(self.load_balancer_addresses) if self.load_balancer_addresses else ()
+        return parse_address_pool(self.load_balancer_addresses) if self.load_balancer_addresses else ()
 
     @property
     def service_ipv6(self) -> ipaddress.IPv6Network | None:
         """The IPv6 range of Services; None in a single-stack cluster."""
-        return _ipv6_of(self.service_cidr) if "," in self.service_cidr else None
+        return _find_ipv6_network(self.service_cidr) if "," in self.service_cidr else None
 
     @property
     def pod_ipv4(self) -> ipaddress.IPv4Network | None:
@@ -134,32 +141,36 @@ class ClusterConfig:
 
     @property
     def pod_ipv6(self) -> ipaddress.IPv6Network | None:
-        return _ipv6_of(self.pod_cidr) if "," in self.pod_cidr else None
+        return _find_ipv6_network(self.pod_cidr) if "," in self.pod_cidr else None
 
     @property
     def etcd_endpoints(self) -> list[str]:
         """The addresses of the etcd in ``store``; empty if the store's own log is used."""
-        return self.store.removeprefix(ETCD).split(",") if self.store.startswith(ETCD) and self.store != ETCD else []
+        return (
+            self.store.removeprefix(ETCD_SCHEME).split(",")
+            if self.store.startswith(ETCD_SCHEME) and self.store != ETCD_SCHEME
+            else []
+        )
 
 
-def _networks(setting: str, text: str, example: str, *, any_order: bool = False) -> tuple[Any, ...]:
+def _parse_networks(setting: str, text: str, example: str, *, any_order: bool = False) -> tuple[Any, ...]:
     """Parse one IPv4 network, or an IPv4 and an IPv6 network for dual stack. ``any_order`` allows IPv6 first."""
     try:
-        found = networks_of(text)
+        networks = parse_networks(text)
     except ValueError:
-        found = ()
-    versions = [network.version for network in found]
+        networks = ()
+    versions = [network.version for network in networks]
     if versions in ([4], [4, 6]) or (any_order and versions == [6, 4]):
-        return found
-    second = "and for dual stack an IPv6 one after a comma"
-    raise ConfigError(setting, f"expected an IPv4 network such as {example}, {second}, found {text!r}")
+        return networks
+    dual_stack_hint = "and for dual stack an IPv6 one after a comma"
+    raise ConfigError(setting, f"expected an IPv4 network such as {example}, {dual_stack_hint}, found {text!r}")
 
 
-def _ipv6_of(text: str) -> ipaddress.IPv6Network | None:
-    return next((one for one in networks_of(text) if isinstance(one, ipaddress.IPv6Network)), None)
+def _find_ipv6_network(text: str) -> ipaddress.IPv6Network | None:
+    return next((network for network in parse_networks(text) if isinstance(network, ipaddress.IPv6Network)), None)
 
 
-NAMES = {
+FIELDS_BY_YAML_NAME = {
     "dataDir": "data_dir",
     "encryptionKeys": "encryption_keys",
     "serviceCIDR": "service_cidr",
@@ -185,12 +196,13 @@ def parse_listen(text: str) -> tuple[str, int]:
 
 
 def load(path: Path, base: ClusterConfig) -> ClusterConfig:
-    """``base`` with the settings of the YAML file at ``path``. Raises ConfigError, whose message names the file."""
-    document = _document("config", path)
+    """Return ``base`` with the settings of the YAML file at ``path``. Raises ConfigError, whose message names the
+    file."""
+    document = _read_yaml_mapping("config", path)
     return replace(base, **settings(document, path.parent))
 
 
-def _document(setting: str, path: Path) -> dict[str, Any]:
+def _read_yaml_mapping(setting: str, path: Path) -> dict[str, Any]:
     import yaml
 
     try:
@@ -209,82 +221,87 @@ def settings(document: dict[str, Any], folder: Path = Path()) -> dict[str, Any]:
 
     ``folder`` is the base of relative paths in the document.
     """
-    known = {name: name for name in (f.name for f in fields(ClusterConfig)) if name not in NAMES.values()} | NAMES
-    for own in ("kernel", "node_name", "node_address"):
-        known.pop(own)
-    found: dict[str, Any] = {}
+    fields_by_name = {
+        name: name for name in (f.name for f in fields(ClusterConfig)) if name not in FIELDS_BY_YAML_NAME.values()
+    } | FIELDS_BY_YAML_NAME
+    for internal_field in ("kernel", "node_name", "node_address"):
+        fields_by_name.pop(internal_field)
+    arguments: dict[str, Any] = {}
     for name, value in document.items():
-        if name not in known:
-            raise ConfigError(str(name), f"no such setting; there are {', '.join(sorted(known))}")
-        found[known[name]] = convert(name, value, folder)
-    return found
+        if name not in fields_by_name:
+            raise ConfigError(str(name), f"no such setting; there are {', '.join(sorted(fields_by_name))}")
+        arguments[fields_by_name[name]] = parse_setting(name, value, folder)
+    return arguments
 
 
-def convert(name: str, value: Any, folder: Path) -> Any:
+def parse_setting(name: str, value: Any, folder: Path) -> Any:
     if name == "scheduler":
         return scheduler(value, folder)
     if name == "listen":
         return parse_listen(str(value))
     if name in ("dataDir", "encryptionKeys"):
-        return Path(expect(name, value, str)).expanduser()
+        return Path(expect_type(name, value, str)).expanduser()
     if name == "place":
         return placement(value)
     if name == "images":
-        return {image: command(image, program) for image, program in expect(name, value, dict).items()}
+        return {image: parse_image_command(image, program) for image, program in expect_type(name, value, dict).items()}
     if name == "registryMirrors":
-        return {host: mirrors(host, hosts) for host, hosts in expect(name, value, dict).items()}
+        return {host: parse_mirrors(host, hosts) for host, hosts in expect_type(name, value, dict).items()}
     if name == "behaviours":
-        return [behaviour(number, rule) for number, rule in enumerate(expect(name, value, list))]
+        return [check_behaviour_rule(number, rule) for number, rule in enumerate(expect_type(name, value, list))]
     if name == "apiserver":
-        return flags(expect(name, value, dict), folder)
+        return parse_apiserver_flags(expect_type(name, value, dict), folder)
     if name == "kubelet":
-        from orchestrator.daemon.kubelet_settings import checked
+        from orchestrator.daemon.kubelet_settings import validate_section
 
-        return checked(expect(name, value, dict), folder)
+        return validate_section(expect_type(name, value, dict), folder)
     if name == "tlsSAN":
-        return tls_names(value)
+        return parse_tls_names(value)
     if name == "joins":
         return bool(value)
     if name in ("kubeletPorts", "faults"):
-        return switch(name, value)
+        return expect_bool(name, value)
     if name == "history":
-        return history(value)
+        return parse_history(value)
     if name == "members":
-        return {int(number): expect(name, address, str) for number, address in expect(name, value, dict).items()}
-    return expect(name, value, int if name in ("nodes", "member") else str)
+        return {
+            int(number): expect_type(name, address, str) for number, address in expect_type(name, value, dict).items()
+        }
+    return expect_type(name, value, int if name in ("nodes", "member") else str)
 
 
-def tls_names(value: Any) -> tuple[str, ...]:
+def parse_tls_names(value: Any) -> tuple[str, ...]:
     """One host name or address, or a list of them."""
-    found = [value] if isinstance(value, str) else expect("tlsSAN", value, list)
-    for one in found:
-        if not isinstance(one, str) or not one or any(mark in one for mark in " /@"):
-            raise ConfigError("tlsSAN", f"expected a host name or an address, found {one!r}")
-    return tuple(found)
+    names = [value] if isinstance(value, str) else expect_type("tlsSAN", value, list)
+    for name in names:
+        if not isinstance(name, str) or not name or any(character in name for character in " /@"):
+            raise ConfigError("tlsSAN", f"expected a host name or an address, found {name!r}")
+    return tuple(names)
 
 
-def history(value: Any) -> Keeping | None:
-    """``off``, or how much of the recorded history to keep: ``{"age": "24h", "size": "1Gi"}``."""
+def parse_history(value: Any) -> ArchiveRetention | None:
+    """Parse the setting ``history``: ``off``, or how much of the recorded history to keep: ``{"age": "24h", "size":
+    "1Gi"}``."""
     if value is False or value == "off":  # YAML parses an unquoted ``off`` as False.
         return None
     from orchestrator.apimachinery.durations import parse_duration_with_days
     from orchestrator.apimachinery.quantity import Quantity, QuantityError
 
-    given = expect("history", value, dict)
-    unknown = sorted(set(given) - {"age", "size"})
+    section = expect_type("history", value, dict)
+    unknown = sorted(set(section) - {"age", "size"})
     if unknown:
         raise ConfigError(f"history.{unknown[0]}", "no such setting; there are age, size")
-    usual = Keeping()
+    defaults = ArchiveRetention()
     try:
-        seconds = parse_duration_with_days(str(given["age"])) if "age" in given else usual.seconds
-        size = Quantity.parse(given["size"]).value() if "size" in given else usual.bytes
+        seconds = parse_duration_with_days(str(section["age"])) if "age" in section else defaults.seconds
+        size = Quantity.parse(section["size"]).value() if "size" in section else defaults.bytes
     except (ValueError, QuantityError) as error:
         raise ConfigError("history", f"expected an age such as 24h and a size such as 1Gi: {error}") from error
-    if seconds < LEAST_SECONDS:
-        raise ConfigError("history.age", f"expected at least {LEAST_SECONDS / 60:.0f}m, found {given['age']}")
-    if size < LEAST_BYTES:
-        raise ConfigError("history.size", f"expected at least {LEAST_BYTES >> 20}Mi, found {given['size']}")
-    return Keeping(seconds, size)
+    if seconds < MIN_SECONDS:
+        raise ConfigError("history.age", f"expected at least {MIN_SECONDS / 60:.0f}m, found {section['age']}")
+    if size < MIN_BYTES:
+        raise ConfigError("history.size", f"expected at least {MIN_BYTES >> 20}Mi, found {section['size']}")
+    return ArchiveRetention(seconds, size)
 
 
 def scheduler(value: Any, folder: Path) -> SchedulerConfiguration:
@@ -293,29 +310,29 @@ def scheduler(value: Any, folder: Path) -> SchedulerConfiguration:
     from orchestrator.scheduler.errors import ConfigurationError
 
     if isinstance(value, str):
-        value = _document("scheduler", folder / Path(value).expanduser())
+        value = _read_yaml_mapping("scheduler", folder / Path(value).expanduser())
     try:
-        return configuration.read(expect("scheduler", value, dict))
+        return configuration.read(expect_type("scheduler", value, dict))
     except ConfigurationError as error:
         raise ConfigError(f"scheduler.{error.field}", str(error).removeprefix(f"{error.field}: ")) from error
 
 
-def flags(value: dict[str, Any], folder: Path) -> dict[str, Any]:
+def parse_apiserver_flags(value: dict[str, Any], folder: Path) -> dict[str, Any]:
     """Read the API server's settings, and check the files that they name."""
-    from orchestrator.apiserver.flags import FlagError, resolve, server_settings
+    from orchestrator.apiserver.flags import FlagError, resolve_flags, server_settings
 
     try:
-        found = resolve(value, folder)
-        server_settings(found)
+        resolved = resolve_flags(value, folder)
+        server_settings(resolved)
     except FlagError as error:
         raise ConfigError(f"apiserver.{error.flag}", str(error)) from error
-    return found
+    return resolved
 
 
 def placement(value: Any) -> dict[str, str]:
-    from orchestrator.composition.placement import check, parse
+    from orchestrator.composition.placement import parse_placement, validate_placement
 
-    return parse(value) if isinstance(value, str) else check(expect("place", value, dict))
+    return parse_placement(value) if isinstance(value, str) else validate_placement(expect_type("place", value, dict))
 
 
 def document(config: ClusterConfig) -> dict[str, Any]:
@@ -345,43 +362,47 @@ def document(config: ClusterConfig) -> dict[str, Any]:
     }  # fmt: skip
 
 
-def command(image: str, program: Any) -> list[str]:
+def parse_image_command(image: str, program: Any) -> list[str]:
     if isinstance(program, str):
         return [program]
-    if isinstance(program, list) and program and all(isinstance(word, str) for word in program):
+    if isinstance(program, list) and program and all(isinstance(argument, str) for argument in program):
         return program
     raise ConfigError(f"images.{image}", f"expected a program or a list of words, found {program!r}")
 
 
-def mirrors(registry: str, hosts: Any) -> list[str]:
+def parse_mirrors(registry: str, hosts: Any) -> list[str]:
     """Validate the mirrors of a registry and return them as a list. A mirror is a host without a URL scheme."""
-    found = [hosts] if isinstance(hosts, str) else hosts
-    if isinstance(found, list) and found and all(isinstance(one, str) and one and "://" not in one for one in found):
-        return [one.rstrip("/") for one in found]
+    mirror_hosts = [hosts] if isinstance(hosts, str) else hosts
+    if (
+        isinstance(mirror_hosts, list)
+        and mirror_hosts
+        and all(isinstance(host, str) and host and "://" not in host for host in mirror_hosts)
+    ):
+        return [host.rstrip("/") for host in mirror_hosts]
     example = "a host such as mirror.example:5000, or a list of them"
     raise ConfigError(f"registryMirrors.{registry}", f"expected {example}, found {hosts!r}")
 
 
-def behaviour(number: int, rule: Any) -> dict[str, Any]:
+def check_behaviour_rule(number: int, rule: Any) -> dict[str, Any]:
     """Check one rule for simulated containers."""
     from orchestrator.kubelet.runtime.behaviour import read_rule
 
     name = f"behaviours[{number}]"
-    found: dict[str, Any] = expect(name, rule, dict)
+    mapping: dict[str, Any] = expect_type(name, rule, dict)
     try:
-        read_rule(found)
+        read_rule(mapping)
     except ValueError as error:
         raise ConfigError(name, str(error)) from error
-    return found
+    return mapping
 
 
-def switch(name: str, value: Any) -> bool:
+def expect_bool(name: str, value: Any) -> bool:
     if not isinstance(value, bool):
         raise ConfigError(name, f"expected true or false, found {value!r}")
     return value
 
 
-def expect(name: str, value: Any, kind: type) -> Any:
+def expect_type(name: str, value: Any, kind: type) -> Any:
     if not isinstance(value, kind) or isinstance(value, bool):
         raise ConfigError(name, f"expected {kind.__name__}, found {value!r}")
     return value

@@ -8,11 +8,11 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
-from orchestrator.cli.terminal import duration
+from orchestrator.cli.terminal import format_duration
 
 
-def default() -> Path:
-    """``$PODIUM_DATA_DIR`` or ``~/.podium``."""
+def default_data_dir() -> Path:
+    """The default data directory: ``$PODIUM_DATA_DIR`` or ``~/.podium``."""
     return Path(os.environ.get("PODIUM_DATA_DIR") or Path.home() / ".podium")
 
 
@@ -42,15 +42,15 @@ class DaemonRecord:
     settings: dict[str, Any] = field(default_factory=dict)
     """The daemon's configuration as a JSON document; empty for a joined node."""
 
-    def alive(self) -> bool:
+    def is_alive(self) -> bool:
         return process_start_ticks(self.pid) == self.start_ticks
 
-    def came_up(self, seconds: float) -> str:
+    def startup_message(self, seconds: float) -> str:
         """The message that is shown to the user when the daemon has started."""
         nodes = f"{self.nodes} node" + ("s" if self.nodes != 1 else "")
         note = f" ({self.runtime_note})" if self.runtime_note else ""
-        began = f"Podium {self.version} is up in {duration(seconds)}"
-        return f"{began} · {self.url} · {nodes} · {self.runtime} runtime{note}"
+        headline = f"Podium {self.version} is up in {format_duration(seconds)}"
+        return f"{headline} · {self.url} · {nodes} · {self.runtime} runtime{note}"
 
 
 def record_path(data_dir: Path) -> Path:
@@ -59,9 +59,9 @@ def record_path(data_dir: Path) -> Path:
 
 def write_record(data_dir: Path, record: DaemonRecord) -> None:
     path = record_path(data_dir)
-    draft = path.with_suffix(".tmp")
-    draft.write_text(json.dumps(asdict(record)))
-    draft.replace(path)
+    temp_path = path.with_suffix(".tmp")
+    temp_path.write_text(json.dumps(asdict(record)))
+    temp_path.replace(path)
 
 
 def read_record(data_dir: Path) -> DaemonRecord | None:
@@ -70,7 +70,7 @@ def read_record(data_dir: Path) -> DaemonRecord | None:
         record = DaemonRecord(**json.loads(record_path(data_dir).read_text()))
     except (OSError, ValueError, TypeError):
         return None
-    return record if record.alive() else None
+    return record if record.is_alive() else None
 
 
 def process_start_ticks(pid: int) -> int | None:

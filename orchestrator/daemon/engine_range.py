@@ -13,15 +13,15 @@ import socket
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from orchestrator.composition.owners import owner
+from orchestrator.composition.owners import compute_owner_hash
 from orchestrator.daemon.config import ClusterConfig
 from orchestrator.kubelet.runtime.docker.address import find_address
 
-ANSWER_SECONDS = 30.0
-ROUTES = Path("/proc/net/route")
+RESPONSE_TIMEOUT_SECONDS = 30.0
+ROUTES_PATH = Path("/proc/net/route")
 
 
-class Ranges(NamedTuple):
+class UsedRanges(NamedTuple):
     """Address ranges in use. ``own`` is that of a network left by a deleted cluster with the same data directory."""
 
     used: list[ipaddress.IPv4Network]
@@ -31,7 +31,7 @@ class Ranges(NamedTuple):
         return network == self.own or not any(map(network.overlaps, self.used))
 
 
-def engine_ranges(config: ClusterConfig) -> Ranges | None:
+def query_used_ranges(config: ClusterConfig) -> UsedRanges | None:
     """The address ranges of the Docker engine's networks and of this machine's routes.
 
     Returns None unless pods run on an engine that shares its kernel and files with this process. That rules out Docker
@@ -41,39 +41,45 @@ def engine_ranges(config: ClusterConfig) -> Ranges | None:
         address = find_address()
         if config.runtime not in ("auto", "docker") or not address.is_usable():
             return None
-        info, machine = _get(str(address.socket), "/info"), os.uname()
+        info, machine = _get_engine_json(str(address.socket), "/info"), os.uname()
         if (info["Name"], info["KernelVersion"]) != (machine.nodename, machine.release):
             return None
-        return read_ranges(_get(str(address.socket), "/networks"), ROUTES.read_text(), owner(config.data_dir))
+        return parse_used_ranges(
+            _get_engine_json(str(address.socket), "/networks"),
+            ROUTES_PATH.read_text(),
+            compute_owner_hash(config.data_dir),
+        )
     except (OSError, ValueError, http.client.HTTPException):
         return None
 
 
-def read_ranges(networks: list[Any], routes: str, cluster: str) -> Ranges:
+def parse_used_ranges(networks: list[Any], routes: str, cluster: str) -> UsedRanges:
     """Collect the ranges in use from the engine's list of ``networks`` and the text of ``/proc/net/route``. Pure."""
-    from orchestrator.kubelet.runtime.docker.pod_network import named
-    from orchestrator.proxy.nftables.bridges import routes_of
+    from orchestrator.kubelet.runtime.docker.pod_network import network_name
+    from orchestrator.proxy.nftables.bridges import parse_routes
 
-    used = [network for network, _ in routes_of(routes.splitlines(), []) if isinstance(network, ipaddress.IPv4Network)]
+    used = [
+        network for network, _ in parse_routes(routes.splitlines(), []) if isinstance(network, ipaddress.IPv4Network)
+    ]
     own = None
-    for one in networks:
-        for place in one["IPAM"].get("Config") or ():
-            if "." in place.get("Subnet", ""):
-                used.append(ipaddress.IPv4Network(place["Subnet"], strict=False))
-                own = used[-1] if one["Name"] == named(cluster) else own
-    return Ranges(used, own)
+    for docker_network in networks:
+        for ipam_config in docker_network["IPAM"].get("Config") or ():
+            if "." in ipam_config.get("Subnet", ""):
+                used.append(ipaddress.IPv4Network(ipam_config["Subnet"], strict=False))
+                own = used[-1] if docker_network["Name"] == network_name(cluster) else own
+    return UsedRanges(used, own)
 
 
-def _get(path: str, target: str) -> Any:
+def _get_engine_json(path: str, target: str) -> Any:
     connection = http.client.HTTPConnection("localhost")
     connection.sock = socket.socket(socket.AF_UNIX)
     try:
-        connection.sock.settimeout(ANSWER_SECONDS)
+        connection.sock.settimeout(RESPONSE_TIMEOUT_SECONDS)
         connection.sock.connect(path)
         connection.request("GET", target)
-        answer = connection.getresponse()
-        if answer.status != http.HTTPStatus.OK:
-            raise ValueError(f"{target}: expected 200, found {answer.status}")
-        return json.load(answer)
+        response = connection.getresponse()
+        if response.status != http.HTTPStatus.OK:
+            raise ValueError(f"{target}: expected 200, found {response.status}")
+        return json.load(response)
     finally:
         connection.close()

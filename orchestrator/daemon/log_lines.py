@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 
-class LogLines:
+class BestEffortLogger:
     """A structlog logger that writes to the open file ``descriptor`` and ignores write errors.
 
     An exception would crash the code that is logging a failure, such as the supervisor of a store on the same full
@@ -14,21 +14,23 @@ class LogLines:
 
     def __init__(self, descriptor: int) -> None:
         self._descriptor = descriptor
-        self._missing = 0
+        self._dropped_lines = 0
 
-    def __call__(self, *args: object) -> LogLines:
+    def __call__(self, *args: object) -> BestEffortLogger:
         """Act as structlog's logger factory: return this logger for every name."""
         return self
 
     def msg(self, message: str) -> None:
-        if self._missing and self._write(f'level=warning event="log lines could not be written" lines={self._missing}'):
-            self._missing = 0
-        if self._missing or not self._write(message):
-            self._missing += 1
+        if self._dropped_lines and self._write_line(
+            f'level=warning event="log lines could not be written" lines={self._dropped_lines}'
+        ):
+            self._dropped_lines = 0
+        if self._dropped_lines or not self._write_line(message):
+            self._dropped_lines += 1
 
     debug = info = warning = error = critical = msg
 
-    def _write(self, line: str) -> bool:
+    def _write_line(self, line: str) -> bool:
         data = f"{line}\n".encode(errors="backslashreplace")
         try:
             while data:

@@ -10,7 +10,7 @@ from itertools import islice
 
 PORTS = range(10_000, 30_000)
 """The ports to choose from. They lie below the NodePorts and the ephemeral ports of Linux, macOS and Windows."""
-TRIES = 100
+MAX_CANDIDATES = 100
 
 
 def free_port(host: str = "127.0.0.1") -> int:
@@ -18,25 +18,25 @@ def free_port(host: str = "127.0.0.1") -> int:
     return free_ports(1, host)[0]
 
 
-def free_ports(count: int, host: str = "127.0.0.1", besides: Collection[int] = ()) -> list[int]:
-    """``count`` distinct ports that are free now, outside the ephemeral range, and not in ``besides``."""
-    tried = random.SystemRandom().sample(PORTS, TRIES)
-    found = list(islice((port for port in tried if port not in besides and _free(host, port)), count))
-    if len(found) < count:
+def free_ports(count: int, host: str = "127.0.0.1", exclude: Collection[int] = ()) -> list[int]:
+    """Find ``count`` distinct ports that are free now, outside the ephemeral range, and not in ``exclude``."""
+    candidates = random.SystemRandom().sample(PORTS, MAX_CANDIDATES)
+    ports = list(islice((port for port in candidates if port not in exclude and _is_port_free(host, port)), count))
+    if len(ports) < count:
         raise OSError(errno.EADDRINUSE, f"no port of {PORTS.start} to {PORTS.stop - 1} is free on {host}")
-    return found
+    return ports
 
 
-def listening(host: str, port: int) -> socket.socket:
+def open_listener(host: str, port: int) -> socket.socket:
     """A socket that listens at ``host`` and ``port``; ``::`` is every IPv4 and IPv6 address. Raises ``OSError``."""
     if ":" not in host:
         return socket.create_server((host, port))
     return socket.create_server((host, port), family=socket.AF_INET6, dualstack_ipv6=host == "::")
 
 
-def _free(host: str, port: int) -> bool:
+def _is_port_free(host: str, port: int) -> bool:
     try:
-        with listening(host, port):
+        with open_listener(host, port):
             return True
     except OSError as error:
         if error.errno == errno.EADDRINUSE:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-STATUS = Path("/proc/self/status")
+PROC_STATUS_PATH = Path("/proc/self/status")
 NET_ADMIN = 12
 """CAP_NET_ADMIN in ``linux/capability.h``."""
 
@@ -15,7 +15,7 @@ def may_change_network() -> bool:
     if os.geteuid() != 0:
         return False
     try:
-        lines = STATUS.read_text().splitlines()
+        lines = PROC_STATUS_PATH.read_text().splitlines()
     except OSError:
         return True
     effective = next((line.split()[1] for line in lines if line.startswith("CapEff:")), "")

@@ -23,8 +23,8 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from orchestrator.apimachinery.addresses import in_url
-from orchestrator.cli.terminal import Lines
+from orchestrator.apimachinery.addresses import format_url_host
+from orchestrator.cli.terminal import ProgressPrinter
 from orchestrator.daemon.config import ClusterConfig, document, settings
 from orchestrator.daemon.datadir import (
     STOPPING,
@@ -35,17 +35,17 @@ from orchestrator.daemon.datadir import (
     write_record,
 )
 from orchestrator.daemon.errors import ConfigError, StartError
-from orchestrator.daemon.log_lines import LogLines
+from orchestrator.daemon.log_lines import BestEffortLogger
 from orchestrator.daemon.loop import new_loop
-from orchestrator.daemon.ports import free_port, listening
+from orchestrator.daemon.ports import free_port, open_listener
 from orchestrator.daemon.privileges import may_change_network
-from orchestrator.daemon.service_range import with_own_range
+from orchestrator.daemon.service_range import assign_service_range
 from orchestrator.memory.policy import DEDICATED
 from orchestrator.version import __version__
 
 if TYPE_CHECKING:
-    from orchestrator.composition.cluster import Cluster
-    from orchestrator.composition.stopping import Stopping
+    from orchestrator.composition.cluster import ClusterRuntime
+    from orchestrator.composition.stopping import PodStopOptions
 
 GRACE_SECONDS = 600.0
 """The most time that pods get to end. ``podium down`` has a lower limit of its own."""
@@ -56,111 +56,117 @@ SWITCH_SECONDS = 2e-5
 """How long a busy event loop may keep the log's thread from running. The default of 5 ms delays every commit."""
 
 
-def run(config: ClusterConfig, ready: int | None = None, *, started: Callable[[], None] = lambda: None) -> int:
-    """Run until a signal; returns the exit code. ``ready`` is a file descriptor to which the outcome of the start is
-    written. ``started`` is called once the cluster is up."""
-    began = time.monotonic()
-    tune()
-    plain_logs()
-    from orchestrator.composition.pki import make_aside
+def run_daemon(
+    config: ClusterConfig, ready_fd: int | None = None, *, on_started: Callable[[], None] = lambda: None
+) -> int:
+    """Run until a signal; returns the exit code. ``ready_fd`` is a file descriptor to which the outcome of the start is
+    written. ``on_started`` is called once the cluster is up."""
+    start_time = time.monotonic()
+    tune_process()
+    configure_logging()
+    from orchestrator.composition.pki import create_keys_in_subprocess
 
     try:
-        config = with_own_range(_settle(config))
-        made = make_aside(config, _url(config), time.time())
+        config = assign_service_range(_prepare_dir_and_port(config))
+        wait_for_keys = create_keys_in_subprocess(config, _server_url(config), time.time())
         with asyncio.Runner(loop_factory=new_loop) as runner:
-            runner.run(serve(config, ready, began, made, started))
+            runner.run(serve_cluster(config, ready_fd, start_time, wait_for_keys, on_started))
     except StartError as error:
-        say_ready(ready, {"error": str(error)})
+        report_start_outcome(ready_fd, {"error": str(error)})
         print(f"podium up: {error}", file=sys.stderr)
         return 1
     return 0
 
 
-def tune() -> None:
+def tune_process() -> None:
     """Tune the interpreter, umask and file limit of a process dedicated to a cluster. Embedders choose their own."""
     sys.setswitchinterval(SWITCH_SECONDS)
-    DEDICATED.busy()
+    DEDICATED.prepare_for_bursts()
     # Containers must be able to enter volume directories as other users. Secret files get their own mode.
     os.umask(0o022)
-    _allow_many_files()
+    _raise_file_limit()
     with suppress(OSError):  # Standard error may be no file.
         faulthandler.enable()  # A crash in an extension module then leaves its traceback in the log.
 
 
-def _allow_many_files() -> None:
+def _raise_file_limit() -> None:
     """Raise the limit of open files, because each connection and each pod needs a file descriptor.
 
     The usual limit of 1,024 is meant for programs that use ``select``.
     """
-    highest = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     with suppress(OSError, ValueError):
-        resource.setrlimit(resource.RLIMIT_NOFILE, (highest, highest))
+        resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
 
 
-def _cluster_type(config: ClusterConfig) -> type[Cluster]:
+def _choose_cluster_class(config: ClusterConfig) -> type[ClusterRuntime]:
     """The cluster class, with or without fault injection, which needs a cluster in one process. Raises StartError."""
-    whole = not config.place and not config.member
-    if config.faults and not whole:
+    single_process = not config.place and not config.member
+    if config.faults and not single_process:
         raise StartError("the setting faults needs a cluster in one process, found place or members")
-    if config.faults or (config.faults is None and whole and config.runtime == "simulated"):
+    if config.faults or (config.faults is None and single_process and config.runtime == "simulated"):
         from orchestrator.embedding.daemon import FaultyDaemon
 
         return FaultyDaemon
-    from orchestrator.composition.cluster import Cluster as Plain
+    from orchestrator.composition.cluster import ClusterRuntime as Plain
 
     return Plain
 
 
-async def serve(
+async def serve_cluster(
     config: ClusterConfig,
-    ready: int | None,
-    began: float,
-    made: Callable[[], object],
-    started: Callable[[], None] = lambda: None,
+    ready_fd: int | None,
+    start_time: float,
+    wait_for_keys: Callable[[], object],
+    on_started: Callable[[], None] = lambda: None,
 ) -> None:
-    """Run one daemon. ``made`` waits for the keys that a child process creates. Raises StartError."""
-    from orchestrator.composition.pki import prepare
+    """Run one daemon. ``wait_for_keys`` waits for the keys that a child process creates. Raises StartError."""
+    from orchestrator.composition.pki import load_or_create_pki
 
     stopped: asyncio.Future[int] = asyncio.get_running_loop().create_future()
-    handle_signals(partial(end, stopped))
+    handle_signals(partial(record_stop_signal, stopped))
     directory = config.data_dir
     assert directory is not None
-    url = _url(config)
-    made()
-    pki = prepare(config, url, time.time())
-    make = _cluster_type(config)
-    cluster = make(config, pki=pki, opening=lambda: _write_private(directory / "kubeconfig", pki.kubeconfig))
+    url = _server_url(config)
+    wait_for_keys()
+    pki = load_or_create_pki(config, url, time.time())
+    cluster_class = _choose_cluster_class(config)
+    cluster = cluster_class(
+        config, pki=pki, opening=lambda: _write_private_file(directory / "kubeconfig", pki.kubeconfig)
+    )
     try:
         await cluster.__aenter__()
     except Exception as error:
-        raise StartError(why_refused(error, directory)) from error
+        raise StartError(explain_start_failure(error, directory)) from error
     try:
-        from orchestrator.composition.specs import member_spec
-        from orchestrator.controllers.machinery.standalone import installed
-        from orchestrator.memory.housekeeper import Housekeeper
+        from orchestrator.composition.specs import build_component_spec
+        from orchestrator.controllers.machinery.standalone import iter_installed_controllers
+        from orchestrator.memory.housekeeper import MemoryHousekeeper
 
-        for name, controller in installed():
+        for name, controller in iter_installed_controllers():
             await cluster.run(controller, name)
-        await cluster.system.spawn(member_spec(Housekeeper, "housekeeper"))
-        record = _record(config, url, cluster.node_factory.runtime, cluster.node_factory.note, time.monotonic() - began)
+        await cluster.system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
+        record = _build_record(
+            config, url, cluster.node_factory.runtime, cluster.node_factory.note, time.monotonic() - start_time
+        )
         write_record(directory, record)
-        started()
-        say_ready(ready, {"url": url})
-        if ready is None:
-            print(f"{record.came_up(record.startup_seconds)}\nCtrl-C stops it", flush=True)
+        on_started()
+        report_start_outcome(ready_fd, {"url": url})
+        if ready_fd is None:
+            print(f"{record.startup_message(record.startup_seconds)}\nCtrl-C stops it", flush=True)
         cluster.node_factory.keep_containers = await stopped == signal.SIGTERM
-        progress = Progress(directory, record, foreground=ready is None)
-        begin_to_stop(cluster.node_factory.stopping, progress)
+        progress = StopProgressReporter(directory, record, foreground=ready_fd is None)
+        begin_graceful_stop(cluster.node_factory.stopping, progress)
         if config.member:
             await cluster.stop_pods()
-            progress.pods_ended()
+            progress.report_pods_ended()
             await _wait_for_members(directory)
     finally:
         await cluster.__aexit__(None, None, None)
         record_path(directory).unlink(missing_ok=True)
 
 
-def plain_logs() -> None:
+def configure_logging() -> None:
     """Write log lines of ``key=value`` to standard error. structlog would import rich, if installed, to format
     tracebacks: 0.3 s and 10 MB that a daemon does not need."""
     rich = sys.modules.get("rich")
@@ -178,7 +184,7 @@ def plain_logs() -> None:
             structlog.processors.format_exc_info,
             structlog.processors.LogfmtRenderer(key_order=["timestamp", "level", "event"], bool_as_flag=False),
         ],
-        logger_factory=LogLines(sys.stderr.fileno()),
+        logger_factory=BestEffortLogger(sys.stderr.fileno()),
         cache_logger_on_first_use=True,
     )
 
@@ -188,36 +194,36 @@ def handle_signals(handle: Callable[[int], None]) -> None:
         asyncio.get_running_loop().add_signal_handler(number, handle, number)
 
 
-def end(stopped: asyncio.Future[int], number: int) -> None:
+def record_stop_signal(stopped: asyncio.Future[int], signal_number: int) -> None:
     if not stopped.done():
-        stopped.set_result(number)
+        stopped.set_result(signal_number)
 
 
-def begin_to_stop(stopping: Stopping, report: Callable[[str], None]) -> None:
+def begin_graceful_stop(stopping: PodStopOptions, report: Callable[[str], None]) -> None:
     """Give pods their grace periods. From now on, a signal kills those that still run."""
-    stopping.seconds, stopping.say = GRACE_SECONDS, report
+    stopping.seconds, stopping.report_progress = GRACE_SECONDS, report
     handle_signals(lambda number: setattr(stopping, "seconds", 0.0))
     report(STOPPING)
 
 
-class Progress:
+class StopProgressReporter:
     """Reports the progress of stopping to ``podium down`` and, in the foreground, to the terminal."""
 
     def __init__(self, directory: Path, record: DaemonRecord, *, foreground: bool) -> None:
         self._directory = directory
         self._record = record
-        self._lines = Lines("Ctrl-C kills them") if foreground else None
+        self._lines = ProgressPrinter("Ctrl-C kills them") if foreground else None
 
     def __call__(self, text: str) -> None:
         if text != self._record.stopping:
-            self._write(replace(self._record, stopping=text))
+            self._save_record(replace(self._record, stopping=text))
         if self._lines is not None:
-            self._lines.tell(text)
+            self._lines.report(text)
 
-    def pods_ended(self) -> None:
-        self._write(replace(self._record, pods_ended=True))
+    def report_pods_ended(self) -> None:
+        self._save_record(replace(self._record, pods_ended=True))
 
-    def _write(self, record: DaemonRecord) -> None:
+    def _save_record(self, record: DaemonRecord) -> None:
         self._record = record
         write_record(self._directory, record)
 
@@ -235,12 +241,12 @@ async def _wait_for_members(directory: Path) -> None:
         await asyncio.sleep(POLL_SECONDS)
 
 
-def _url(config: ClusterConfig) -> str:
+def _server_url(config: ClusterConfig) -> str:
     assert config.listen is not None
-    return f"https://{_host(config.listen[0])}:{config.listen[1]}"
+    return f"https://{_url_host(config.listen[0])}:{config.listen[1]}"
 
 
-def _settle(config: ClusterConfig) -> ClusterConfig:
+def _prepare_dir_and_port(config: ClusterConfig) -> ClusterConfig:
     """The configuration with a usable data directory and a free port. Raises StartError."""
     assert config.data_dir is not None
     host, port = config.listen or ("127.0.0.1", 0)
@@ -250,23 +256,23 @@ def _settle(config: ClusterConfig) -> ClusterConfig:
         raise StartError(f"cannot use {config.data_dir}: {error.strerror}; choose another with --data-dir") from error
     try:
         port = port or free_port(host)
-        with listening(host, port):
+        with open_listener(host, port):
             ports = config.runtime != "simulated" if config.kubelet_ports is None else config.kubelet_ports
             return replace(config, listen=(host, port), kubelet_ports=ports)
     except OSError as error:
         hint = "something listens there already" if error.errno == errno.EADDRINUSE else str(error.strerror)
         raise StartError(
-            f"cannot listen on {in_url(host)}:{port}: {hint}; choose another with --listen HOST:PORT"
+            f"cannot listen on {format_url_host(host)}:{port}: {hint}; choose another with --listen HOST:PORT"
         ) from error
 
 
-def _host(host: str) -> str:
+def _url_host(host: str) -> str:
     if host in ("0.0.0.0", "::", ""):
         return "127.0.0.1"
-    return in_url(host)
+    return format_url_host(host)
 
 
-def why_refused(error: BaseException, directory: Path) -> str:
+def explain_start_failure(error: BaseException, directory: Path) -> str:
     """The reason of a failed start. It names the data directory and the remedy, unless the error already does."""
     from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
@@ -275,38 +281,46 @@ def why_refused(error: BaseException, directory: Path) -> str:
         if isinstance(cause, RuntimeFailure):
             return cause.message  # This message is more useful than that of the socket error which caused it.
         cause = cause.__cause__
-    reason = _reason(error)
+    reason = _describe_root_cause(error)
     if not isinstance(error, ConfigError) and str(directory) not in reason:
         reason = f"cannot use {directory}: {reason}; make it usable or choose another with --data-dir"
     return reason
 
 
-def _reason(error: BaseException) -> str:
+def _describe_root_cause(error: BaseException) -> str:
     """The innermost cause, in one line."""
     while error.__cause__ is not None:
         error = error.__cause__
     return " ".join(str(error).split()) or type(error).__name__
 
 
-def _record(config: ClusterConfig, url: str, runtime: str, note: str, seconds: float) -> DaemonRecord:
+def _build_record(config: ClusterConfig, url: str, runtime: str, note: str, seconds: float) -> DaemonRecord:
     ticks = process_start_ticks(os.getpid())
     assert ticks is not None
-    started = document(config) | {"runtime": runtime}
+    effective_settings = document(config) | {"runtime": runtime}
     return DaemonRecord(
-        os.getpid(), ticks, url, config.nodes, runtime, note, __version__, round(seconds, 3), settings=started
+        os.getpid(),
+        ticks,
+        url,
+        config.nodes,
+        runtime,
+        note,
+        __version__,
+        round(seconds, 3),
+        settings=effective_settings,
     )
 
 
-def _write_private(path: Path, text: str) -> None:
-    draft = path.with_suffix(".tmp")
-    draft.touch(mode=0o600)
-    draft.write_text(text)
-    draft.replace(path)
+def _write_private_file(path: Path, text: str) -> None:
+    temp_path = path.with_suffix(".tmp")
+    temp_path.touch(mode=0o600)
+    temp_path.write_text(text)
+    temp_path.replace(path)
 
 
-def say_ready(ready: int | None, message: dict[str, Any]) -> None:
-    if ready is not None:
-        with os.fdopen(ready, "w", closefd=True) as sink:
+def report_start_outcome(ready_fd: int | None, message: dict[str, Any]) -> None:
+    if ready_fd is not None:
+        with os.fdopen(ready_fd, "w", closefd=True) as sink:
             sink.write(json.dumps(message) + "\n")
 
 
@@ -319,6 +333,6 @@ def main() -> int:
     try:
         config = ClusterConfig(**{"kernel": may_change_network(), **settings(json.loads(options.settings))})
     except ConfigError as error:
-        say_ready(options.ready_fd, {"error": str(error)})
+        report_start_outcome(options.ready_fd, {"error": str(error)})
         return 2
-    return run(config, options.ready_fd)
+    return run_daemon(config, options.ready_fd)

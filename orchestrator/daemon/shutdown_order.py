@@ -5,18 +5,18 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-NAME = "shutdown"
+FILE_NAME = "shutdown"
 
 
-def give(data_dir: Path, pid: int) -> None:
-    (data_dir / NAME).write_text(str(pid))
+def request_shutdown(data_dir: Path, pid: int) -> None:
+    (data_dir / FILE_NAME).write_text(str(pid))
 
 
-def take(data_dir: Path) -> bool:
+def consume_shutdown_request(data_dir: Path) -> bool:
     """Delete the shutdown file, and return whether it was meant for this process and not for an earlier daemon."""
     try:
-        found = (data_dir / NAME).read_text()
-        (data_dir / NAME).unlink()
+        pid_text = (data_dir / FILE_NAME).read_text()
+        (data_dir / FILE_NAME).unlink()
     except OSError:
         return False
-    return found == str(os.getpid())
+    return pid_text == str(os.getpid())

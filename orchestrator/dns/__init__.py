@@ -3,6 +3,6 @@
 Containers ask it on port 53 of the cluster's DNS address. It reads Services and EndpointSlices through informers. May
 import ``actors``, ``apimachinery``, ``api`` and ``client``.
 
-In reading order: ``zone`` (the names in the cluster), ``answer`` (pure: from query to reply), ``upstream`` (forwards
+In reading order: ``zone`` (the names in the cluster), ``resolver`` (pure: from query to reply), ``upstream`` (forwards
 queries), ``server`` (the actor), ``resolv`` (``resolv.conf`` files).
 """

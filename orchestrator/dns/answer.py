@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 
 from dnslib import AAAA, CNAME, PTR, QTYPE, RCODE, RR, SOA, SRV, TXT, A, DNSRecord
 
-from orchestrator.dns.zone import Endpoint, Port, Service, Zone
+from orchestrator.dns.zone import Zone, ZoneEndpoint, ZonePort, ZoneService
 
 TTL_SECONDS = 5
 VERSION = "1.1.0"
@@ -19,11 +19,11 @@ EDNS_BYTES = 1232
 Records = list[RR]
 
 
-class Unknown(Exception):
+class NameNotFound(Exception):
     """The name does not exist: NXDOMAIN."""
 
 
-def answer(query: DNSRecord, zone: Zone, domain: str) -> DNSRecord | None:
+def resolve_query(query: DNSRecord, zone: Zone, domain: str) -> DNSRecord | None:
     """The reply to a query; None if the name is outside the cluster and must be forwarded."""
     question = query.q
     name = str(question.qname).rstrip(".").lower()
@@ -31,138 +31,144 @@ def answer(query: DNSRecord, zone: Zone, domain: str) -> DNSRecord | None:
     try:
         if name == domain or name.endswith(f".{domain}"):
             labels = name[: -len(domain)].rstrip(".").split(".") if name != domain else []
-            records = _forward(labels, name, QTYPE[question.qtype], zone, domain)
+            records = _resolve_cluster_name(labels, name, QTYPE[question.qtype], zone, domain)
         else:
-            found = _reverse(name, zone, domain)
-            if found is None:
+            ptr_records = _resolve_reverse_name(name, zone, domain)
+            if ptr_records is None:
                 return None
-            records = [record for record in found if question.qtype in (QTYPE.PTR, QTYPE.ANY)]
-    except Unknown:
+            records = [record for record in ptr_records if question.qtype in (QTYPE.PTR, QTYPE.ANY)]
+    except NameNotFound:
         reply.header.rcode = RCODE.NXDOMAIN
         records = []
     for record in records:
         reply.add_answer(record)
     if not records:
-        reply.add_auth(_soa(domain))
+        reply.add_auth(_soa_record(domain))
     return reply
 
 
 def pack_for_udp(query: DNSRecord, reply: DNSRecord) -> bytes:
     """The encoded reply, truncated to the size that the client accepts over UDP."""
     packed: bytes = reply.pack()
-    if len(packed) <= limit(query):
+    if len(packed) <= max_udp_reply_size(query):
         return packed
-    short: bytes = reply.truncate().pack()
-    return short
+    truncated: bytes = reply.truncate().pack()
+    return truncated
 
 
-def limit(query: DNSRecord) -> int:
+def max_udp_reply_size(query: DNSRecord) -> int:
     for record in query.ar:
         if record.rtype == QTYPE.OPT:
             return max(MAX_UDP_BYTES, min(int(record.edns_len), EDNS_BYTES))
     return MAX_UDP_BYTES
 
 
-def _forward(labels: list[str], name: str, kind: str, zone: Zone, domain: str) -> Records:
+def _resolve_cluster_name(labels: list[str], name: str, qtype: str, zone: Zone, domain: str) -> Records:
     """The records for a name in the cluster's domain. ``labels`` are the parts of the name before that domain."""
     if labels == ["dns-version"]:
-        return [_record(name, TXT(VERSION))] if kind in ("TXT", "ANY") else []
+        return [_make_record(name, TXT(VERSION))] if qtype in ("TXT", "ANY") else []
     if not labels or labels in (["svc"], ["pod"]):
         return []
-    kind_of_name, *below = reversed(labels)
-    if not below or kind_of_name not in ("svc", "pod"):
-        raise Unknown(name)
-    namespace, *rest = below
+    kind_of_name, *sublabels = reversed(labels)
+    if not sublabels or kind_of_name not in ("svc", "pod"):
+        raise NameNotFound(name)
+    namespace, *rest = sublabels
     if kind_of_name == "pod":
-        return _pod(rest, name, kind)
+        return _resolve_pod_name(rest, name, qtype)
     if not rest:
         if zone.has_namespace(namespace):
             return []
-        raise Unknown(name)
-    service = zone.service(namespace, rest[0])
+        raise NameNotFound(name)
+    service = zone.get_service(namespace, rest[0])
     if service is None:
-        raise Unknown(name)
-    return _service(service, rest[1:], name, kind, zone, domain)
+        raise NameNotFound(name)
+    return _resolve_service_name(service, rest[1:], name, qtype, zone, domain)
 
 
-def _pod(rest: list[str], name: str, kind: str) -> Records:
+def _resolve_pod_name(rest: list[str], name: str, qtype: str) -> Records:
     if len(rest) != 1:
-        raise Unknown(name)
-    four = rest[0].count("-") == 3 and "--" not in rest[0]
+        raise NameNotFound(name)
+    is_ipv4 = rest[0].count("-") == 3 and "--" not in rest[0]
     try:
-        address = str(ipaddress.ip_address(rest[0].replace("-", "." if four else ":")))
+        address = str(ipaddress.ip_address(rest[0].replace("-", "." if is_ipv4 else ":")))
     except ValueError:
-        raise Unknown(name) from None
-    return _addresses(name, [address], kind)
+        raise NameNotFound(name) from None
+    return _address_records(name, [address], qtype)
 
 
-def _service(service: Service, below: list[str], name: str, kind: str, zone: Zone, domain: str) -> Records:
-    """The records for a Service's name or a subdomain of it. ``below`` has the subdomain's labels in reverse order."""
-    if service.external_name:
-        if below:
-            raise Unknown(name)
-        return [_record(name, CNAME(service.external_name))]
-    endpoints = [] if service.addresses else zone.endpoints(service)
-    if not below:
-        if kind == "SRV":
-            return _all_srv(service, endpoints, name, domain)
-        return _addresses(name, service.addresses or [endpoint.address for endpoint in endpoints], kind)
-    if len(below) == 2 and below[0] in ("_tcp", "_udp", "_sctp"):
-        return _named_srv(service, endpoints, below, name, kind, domain)
-    if len(below) == 1:
-        found = [endpoint.address for endpoint in endpoints if endpoint.label == below[0]]
-        if found:
-            return _addresses(name, found, kind)
-    raise Unknown(name)
-
-
-def _named_srv(
-    service: Service, endpoints: list[Endpoint], below: list[str], name: str, kind: str, domain: str
+def _resolve_service_name(
+    service: ZoneService, sublabels: list[str], name: str, qtype: str, zone: Zone, domain: str
 ) -> Records:
-    protocol, port_name = below[0].lstrip("_").upper(), below[1].removeprefix("_")
-    if not below[1].startswith("_"):
-        raise Unknown(name)
+    """The records for a Service's name or a subdomain of it. ``sublabels`` has the subdomain's labels in reverse
+    order."""
+    if service.external_name:
+        if sublabels:
+            raise NameNotFound(name)
+        return [_make_record(name, CNAME(service.external_name))]
+    endpoints = [] if service.addresses else zone.list_endpoints(service)
+    if not sublabels:
+        if qtype == "SRV":
+            return _all_srv_records(service, endpoints, name, domain)
+        return _address_records(name, service.addresses or [endpoint.address for endpoint in endpoints], qtype)
+    if len(sublabels) == 2 and sublabels[0] in ("_tcp", "_udp", "_sctp"):
+        return _resolve_named_port(service, endpoints, sublabels, name, qtype, domain)
+    if len(sublabels) == 1:
+        addresses = [endpoint.address for endpoint in endpoints if endpoint.label == sublabels[0]]
+        if addresses:
+            return _address_records(name, addresses, qtype)
+    raise NameNotFound(name)
 
-    def chosen(port: Port) -> bool:
+
+def _resolve_named_port(
+    service: ZoneService, endpoints: list[ZoneEndpoint], sublabels: list[str], name: str, qtype: str, domain: str
+) -> Records:
+    protocol, port_name = sublabels[0].lstrip("_").upper(), sublabels[1].removeprefix("_")
+    if not sublabels[1].startswith("_"):
+        raise NameNotFound(name)
+
+    def is_requested_port(port: ZonePort) -> bool:
         return port.name == port_name and port.protocol == protocol
 
-    records = _srv(service, endpoints, name, domain, chosen)
+    records = _srv_records(service, endpoints, name, domain, is_requested_port)
     if not records:
-        raise Unknown(name)
-    return records if kind in ("SRV", "ANY") else []
+        raise NameNotFound(name)
+    return records if qtype in ("SRV", "ANY") else []
 
 
-def _all_srv(service: Service, endpoints: list[Endpoint], name: str, domain: str) -> Records:
-    return _srv(service, endpoints, name, domain, lambda port: True)
+def _all_srv_records(service: ZoneService, endpoints: list[ZoneEndpoint], name: str, domain: str) -> Records:
+    return _srv_records(service, endpoints, name, domain, lambda port: True)
 
 
-def _srv(
-    service: Service, endpoints: list[Endpoint], name: str, domain: str, chosen: Callable[[Port], bool]
+def _srv_records(
+    service: ZoneService, endpoints: list[ZoneEndpoint], name: str, domain: str, port_filter: Callable[[ZonePort], bool]
 ) -> Records:
     target = f"{service.name}.{service.namespace}.svc.{domain}"
     if service.addresses:
-        return [_record(name, SRV(0, 100, port.number, target)) for port in service.ports if chosen(port)]
-    places = (
-        (port.number, f"{endpoint.label}.{target}") for endpoint in endpoints for port in endpoint.ports if chosen(port)
+        return [_make_record(name, SRV(0, 100, port.number, target)) for port in service.ports if port_filter(port)]
+    targets = (
+        (port.number, f"{endpoint.label}.{target}")
+        for endpoint in endpoints
+        for port in endpoint.ports
+        if port_filter(port)
     )  # A dual-stack pod with a host name yields the same target twice, so duplicates are removed below.
-    return [_record(name, SRV(0, 100, number, place)) for number, place in dict.fromkeys(places)]
+    return [_make_record(name, SRV(0, 100, number, host)) for number, host in dict.fromkeys(targets)]
 
 
-def _reverse(name: str, zone: Zone, domain: str) -> Records | None:
+def _resolve_reverse_name(name: str, zone: Zone, domain: str) -> Records | None:
     """The PTR records of a ClusterIP; None if the address is not one."""
     if name.endswith(".in-addr.arpa"):
         address = ".".join(reversed(name.removesuffix(".in-addr.arpa").split(".")))
     elif name.endswith(".ip6.arpa"):
-        address = _of_digits("".join(reversed(name.removesuffix(".ip6.arpa").split("."))))
+        address = _ipv6_from_hex("".join(reversed(name.removesuffix(".ip6.arpa").split("."))))
     else:
         return None
-    services = zone.names_of(address)
+    services = zone.services_with_address(address)
     if not services:
         return None
-    return [_record(name, PTR(f"{service.name}.{service.namespace}.svc.{domain}")) for service in services]
+    return [_make_record(name, PTR(f"{service.name}.{service.namespace}.svc.{domain}")) for service in services]
 
 
-def _of_digits(text: str) -> str:
+def _ipv6_from_hex(text: str) -> str:
     """The IPv6 address with these 32 hexadecimal digits; "" if the digits are not valid."""
     try:
         return str(ipaddress.IPv6Address(bytes.fromhex(text)))
@@ -170,19 +176,19 @@ def _of_digits(text: str) -> str:
         return ""
 
 
-def _addresses(name: str, addresses: Iterable[str], kind: str) -> Records:
+def _address_records(name: str, addresses: Iterable[str], qtype: str) -> Records:
     records = []
     for address in addresses:
-        six = ":" in address
-        if kind in ("ANY", "AAAA" if six else "A"):
-            records.append(_record(name, AAAA(address) if six else A(address)))
+        is_ipv6 = ":" in address
+        if qtype in ("ANY", "AAAA" if is_ipv6 else "A"):
+            records.append(_make_record(name, AAAA(address) if is_ipv6 else A(address)))
     return records
 
 
-def _record(name: str, data: A | AAAA | CNAME | PTR | SRV | TXT) -> RR:
+def _make_record(name: str, data: A | AAAA | CNAME | PTR | SRV | TXT) -> RR:
     return RR(name, getattr(QTYPE, type(data).__name__), rdata=data, ttl=TTL_SECONDS)
 
 
-def _soa(domain: str) -> RR:
+def _soa_record(domain: str) -> RR:
     times = (1, 7200, 1800, 86400, TTL_SECONDS)
     return RR(domain, QTYPE.SOA, rdata=SOA(f"ns.dns.{domain}", f"hostmaster.{domain}", times), ttl=TTL_SECONDS)

@@ -21,10 +21,10 @@ from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import ENDPOINTSLICES, SERVICES
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.view import View
-from orchestrator.dns.aliases import complete, open_alias
-from orchestrator.dns.answer import answer, pack_for_udp
-from orchestrator.dns.upstream import Upstream
-from orchestrator.dns.zone import SERVICE_LABEL, Zone, endpoints_of, service_of
+from orchestrator.dns.aliases import follow_cnames, unresolved_cname
+from orchestrator.dns.answer import pack_for_udp, resolve_query
+from orchestrator.dns.upstream import UpstreamResolver
+from orchestrator.dns.zone import SERVICE_LABEL, Zone, parse_endpoints, parse_service
 
 if TYPE_CHECKING:
     from orchestrator.routing.sockets import ContainerSockets
@@ -56,8 +56,11 @@ class Reopen(Tell, wire_name="orchestrator.dns.server.Reopen"):
 
 
 class DnsServer(Actor):
-    """``port`` 0 chooses a free one. ``upstream`` are the name servers for names outside ``domain``. With ``sockets``,
-    ``host`` is an address of the network container."""
+    """The actor that serves cluster DNS over UDP and TCP.
+
+    ``port`` 0 chooses a free port. ``upstream`` lists the name servers for names outside ``domain``. With ``sockets``,
+    ``host`` is an address of the network container.
+    """
 
     def __init__(
         self,
@@ -74,48 +77,57 @@ class DnsServer(Actor):
         self._domain = domain
         self._host = host
         self._port = port
-        self._upstream = Upstream(upstream)
+        self._upstream = UpstreamResolver(upstream)
         self._zone = Zone()
         self._questions = self._forwarded = self._failed = 0
         self._connections = 0
         self._udp: asyncio.DatagramTransport | None = None
         self._tcp: asyncio.Server | None = None
-        self._refused = False
+        self._listen_failed = False
 
     async def start(self) -> None:
-        self._services = await self._informers.subscribe(SERVICES, self.context.ref, _keys)
-        self._slices = await self._informers.subscribe(ENDPOINTSLICES, self.context.ref, _keys)
+        self._services = await self._informers.subscribe(SERVICES, self.context.ref, _changed_keys)
+        self._slices = await self._informers.subscribe(ENDPOINTSLICES, self.context.ref, _changed_keys)
         if self._sockets is None:
-            await self._listen()
+            await self._open_sockets()
         else:
-            self.context.task(self._sockets.watch(lambda: self.context.send_after(0, Reopen())), "network container")
+            self.context.task(
+                self._sockets.watch_restarts(lambda: self.context.send_after(0, Reopen())), "network container"
+            )
 
-    async def _listen(self) -> None:
+    async def _open_sockets(self) -> None:
         """Open both sockets. If the address is in use, log it once and retry."""
         try:
             if self._udp is None:
-                at = await self._bound(socket.SOCK_DGRAM) or {"local_addr": (self._host, self._port)}
-                self._udp, _ = await asyncio.get_running_loop().create_datagram_endpoint(lambda: _Datagrams(self), **at)
+                bind_options = await self._container_socket_option(socket.SOCK_DGRAM) or {
+                    "local_addr": (self._host, self._port)
+                }
+                self._udp, _ = await asyncio.get_running_loop().create_datagram_endpoint(
+                    lambda: _UdpServerProtocol(self), **bind_options
+                )
                 self._port = self._udp.get_extra_info("sockname")[1]
             if self._tcp is None:
-                at = await self._bound(socket.SOCK_STREAM) or {"host": self._host, "port": self._port}
-                self._tcp = await asyncio.start_server(self._serve, **at)
+                bind_options = await self._container_socket_option(socket.SOCK_STREAM) or {
+                    "host": self._host,
+                    "port": self._port,
+                }
+                self._tcp = await asyncio.start_server(self._handle_tcp_connection, **bind_options)
         except OSError as error:
-            if not self._refused:
+            if not self._listen_failed:
                 self.context.log.warning("DNS cannot listen", address=f"{self._host}:{self._port}", reason=str(error))
-            self._refused = True
+            self._listen_failed = True
             self.context.send_after(RETRY_SECONDS, Listen())
         else:
-            self._refused = False
+            self._listen_failed = False
 
-    async def _bound(self, kind: socket.SocketKind) -> dict[str, Any]:
+    async def _container_socket_option(self, kind: socket.SocketKind) -> dict[str, Any]:
         """The ``sock`` keyword argument with a socket in the network container; empty if there is no such container."""
-        return {} if self._sockets is None else {"sock": await self._sockets.bound(self._host, self._port, kind)}
+        return {} if self._sockets is None else {"sock": await self._sockets.bind(self._host, self._port, kind)}
 
     async def stop(self, exit: Exit) -> None:
-        self._close()
+        self._close_sockets()
 
-    def _close(self) -> None:
+    def _close_sockets(self) -> None:
         if self._udp is not None:
             self._udp.close()
         if self._tcp is not None:
@@ -129,10 +141,10 @@ class DnsServer(Actor):
             case Enqueue():
                 self._update_slices(self._slices, message.keys)
             case Listen():
-                await self._listen()
+                await self._open_sockets()
             case Reopen():
-                self._close()
-                await self._listen()
+                self._close_sockets()
+                await self._open_sockets()
             case DnsStatus():
                 return DnsStatistics(self._host, self._port, self._questions, self._forwarded, self._failed)
             case _:
@@ -146,7 +158,7 @@ class DnsServer(Actor):
             if view is None:
                 self._zone.drop_service(namespace, name)
             else:
-                self._zone.put_service(service_of(namespace, name, view.spec))
+                self._zone.put_service(parse_service(namespace, name, view.spec))
 
     def _update_slices(self, cache: Cache, keys: Iterable[str]) -> None:
         for key in keys:
@@ -155,85 +167,85 @@ class DnsServer(Actor):
             if view is None or service is None:
                 self._zone.drop_slice(key)
             else:
-                self._zone.put_slice(key, (view.namespace, service), endpoints_of(view.rest))
+                self._zone.put_slice(key, (view.namespace, service), parse_endpoints(view.rest))
 
     # Queries
 
-    def local(self, data: bytes) -> tuple[DNSRecord, DNSRecord | None] | None:
+    def resolve_locally(self, data: bytes) -> tuple[DNSRecord, DNSRecord | None] | None:
         """The parsed query with its reply, which is None if it must be forwarded; None if the data is not a query."""
         self._questions += 1
         try:
             query = DNSRecord.parse(data)
             if query.header.qr or not query.questions:
                 raise DNSError("not a question")
-            return query, answer(query, self._zone, self._domain)
+            return query, resolve_query(query, self._zone, self._domain)
         except (DNSError, ValueError, IndexError):
             self._failed += 1
             return None
 
-    async def completed(self, reply: DNSRecord) -> DNSRecord:
+    async def complete_reply(self, reply: DNSRecord) -> DNSRecord:
         """Adds to ``reply`` the addresses of its final CNAME's target, as for an ExternalName Service."""
-        if open_alias(reply):
-            await complete(reply, self._zone, self._domain, partial(self._upstream.ask, whole=True))
+        if unresolved_cname(reply):
+            await follow_cnames(reply, self._zone, self._domain, partial(self._upstream.forward_query, any_size=True))
         return reply
 
-    async def forwarded(self, query: DNSRecord, data: bytes, *, whole: bool) -> bytes:
+    async def forward_query(self, query: DNSRecord, data: bytes, *, any_size: bool) -> bytes:
         """Forward a query and return the upstream reply, or SERVFAIL.
 
-        ``whole``: the client accepts a reply of any size.
+        ``any_size``: the client accepts a reply of any size.
         """
         self._forwarded += 1
-        reply = await self._upstream.ask(data, whole=whole)
+        reply = await self._upstream.forward_query(data, any_size=any_size)
         if reply is not None:
             return reply
-        refused = query.reply(ra=1)
-        refused.header.rcode = RCODE.SERVFAIL
-        packed: bytes = refused.pack()
+        failure = query.reply(ra=1)
+        failure.header.rcode = RCODE.SERVFAIL
+        packed: bytes = failure.pack()
         return packed
 
     def answer_datagram(self, query: DNSRecord, reply: DNSRecord | None, data: bytes, send: Any) -> None:
         """Send the reply, in a task of its own if another name server has to be asked."""
 
-        async def later() -> None:
+        async def resolve_and_send() -> None:
             if reply is None:
-                send(await self.forwarded(query, data, whole=False))
+                send(await self.forward_query(query, data, any_size=False))
             else:
-                send(pack_for_udp(query, await self.completed(reply)))
+                send(pack_for_udp(query, await self.complete_reply(reply)))
 
-        if reply is not None and not open_alias(reply):
+        if reply is not None and not unresolved_cname(reply):
             send(pack_for_udp(query, reply))
         else:
-            self.context.task(later(), "upstream")
+            self.context.task(resolve_and_send(), "upstream")
 
-    async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _handle_tcp_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Serve a TCP connection: a sequence of queries, each preceded by its length (RFC 7766)."""
         self._connections += 1
         try:
             if self._connections <= MAX_TCP_CONNECTIONS:
-                await self._answer_all(reader, writer)
+                await self._answer_tcp_queries(reader, writer)
         except (asyncio.IncompleteReadError, TimeoutError, OSError):
             pass  # the client closed the connection or was idle for too long
         finally:
             self._connections -= 1
             writer.close()
 
-    async def _answer_all(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _answer_tcp_queries(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         while True:
             size = await asyncio.wait_for(reader.readexactly(2), TCP_IDLE_SECONDS)
             data = await asyncio.wait_for(reader.readexactly(int.from_bytes(size, "big")), TCP_IDLE_SECONDS)
-            found = self.local(data)
-            if found is None:
+            resolved = self.resolve_locally(data)
+            if resolved is None:
                 return
-            query, reply = found
+            query, reply = resolved
             if reply is None:
-                packed = await self.forwarded(query, data, whole=True)
+                packed = await self.forward_query(query, data, any_size=True)
             else:
-                packed = (await self.completed(reply)).pack()
+                packed = (await self.complete_reply(reply)).pack()
             writer.write(len(packed).to_bytes(2, "big") + packed)
             await writer.drain()
 
 
-class _Datagrams(asyncio.DatagramProtocol):
+class _UdpServerProtocol(asyncio.DatagramProtocol):
     def __init__(self, server: DnsServer) -> None:
         self._server = server
 
@@ -241,12 +253,12 @@ class _Datagrams(asyncio.DatagramProtocol):
         self._transport = cast(asyncio.DatagramTransport, transport)
 
     def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
-        found = self._server.local(data)
-        if found is None:
+        resolved = self._server.resolve_locally(data)
+        if resolved is None:
             return
-        self._server.answer_datagram(*found, data, lambda packed: self._transport.sendto(packed, addr))
+        self._server.answer_datagram(*resolved, data, lambda packed: self._transport.sendto(packed, addr))
 
 
-def _keys(old: View | None, new: View | None) -> Iterable[str]:
+def _changed_keys(old: View | None, new: View | None) -> Iterable[str]:
     view = new or old
     return (view.key,) if view is not None else ()

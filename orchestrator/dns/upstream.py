@@ -10,36 +10,40 @@ TIMEOUT_SECONDS = 2.0
 """Timeout for each name server; then the next one is asked."""
 MAX_IN_FLIGHT = 256
 """The maximum number of queries that are forwarded at once. Further queries fail immediately."""
-TRUNCATED = 0x02
+TRUNCATED_FLAG = 0x02
 """The flag in the third byte of a reply that did not fit into a datagram (RFC 1035, section 4.1.1)."""
 
 Exchange = Callable[[str, int, bytes], Awaitable[bytes | None]]
 
 
-class Upstream:
-    """``servers`` are ``address`` or ``address:port``; the default port is 53."""
+class UpstreamResolver:
+    """Forwards queries to a list of name servers.
+
+    Each of ``servers`` is ``address`` or ``address:port``; the default port is 53.
+    """
 
     def __init__(self, servers: Sequence[str]) -> None:
-        self._servers = [_split(server) for server in servers]
+        self._servers = [_parse_server_address(server) for server in servers]
         self._in_flight = 0
 
-    async def ask(self, query: bytes, *, whole: bool = False) -> bytes | None:
+    async def forward_query(self, query: bytes, *, any_size: bool = False) -> bytes | None:
         """The first reply, asking the name servers in order; None if there is none.
 
-        ``whole``: ask again over TCP if the reply is truncated. Without ``whole``, the client retries over TCP itself.
+        ``any_size``: ask again over TCP if the reply is truncated. Without ``any_size``, the client retries over TCP
+        itself.
         """
         if self._in_flight >= MAX_IN_FLIGHT:
             return None
         self._in_flight += 1
         try:
-            reply = await self._first(query, _by_datagram)
-            if whole and reply is not None and len(reply) > 2 and reply[2] & TRUNCATED:
-                return await self._first(query, _by_stream) or reply
+            reply = await self._try_servers(query, _exchange_udp)
+            if any_size and reply is not None and len(reply) > 2 and reply[2] & TRUNCATED_FLAG:
+                return await self._try_servers(query, _exchange_tcp) or reply
             return reply
         finally:
             self._in_flight -= 1
 
-    async def _first(self, query: bytes, exchange: Exchange) -> bytes | None:
+    async def _try_servers(self, query: bytes, exchange: Exchange) -> bytes | None:
         for host, port in self._servers:
             try:
                 reply = await asyncio.wait_for(exchange(host, port, query), TIMEOUT_SECONDS)
@@ -50,7 +54,7 @@ class Upstream:
         return None
 
 
-class _Datagram(asyncio.DatagramProtocol):
+class _UdpQueryProtocol(asyncio.DatagramProtocol):
     """Accepts only a reply with the ID of the query."""
 
     def __init__(self, query: bytes) -> None:
@@ -69,16 +73,18 @@ class _Datagram(asyncio.DatagramProtocol):
             self.reply.set_exception(exc)
 
 
-async def _by_datagram(host: str, port: int, query: bytes) -> bytes | None:
+async def _exchange_udp(host: str, port: int, query: bytes) -> bytes | None:
     loop = asyncio.get_running_loop()
-    transport, protocol = await loop.create_datagram_endpoint(lambda: _Datagram(query), remote_addr=(host, port))
+    transport, protocol = await loop.create_datagram_endpoint(
+        lambda: _UdpQueryProtocol(query), remote_addr=(host, port)
+    )
     try:
         return await protocol.reply
     finally:
         transport.close()
 
 
-async def _by_stream(host: str, port: int, query: bytes) -> bytes | None:
+async def _exchange_tcp(host: str, port: int, query: bytes) -> bytes | None:
     reader, writer = await asyncio.open_connection(host, port)
     try:
         writer.write(len(query).to_bytes(2, "big") + query)
@@ -89,6 +95,6 @@ async def _by_stream(host: str, port: int, query: bytes) -> bytes | None:
         writer.close()
 
 
-def _split(server: str) -> tuple[str, int]:
+def _parse_server_address(server: str) -> tuple[str, int]:
     host, colon, port = server.rpartition(":")
     return (host, int(port)) if colon and ":" not in host else (server, 53)

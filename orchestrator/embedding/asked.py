@@ -1,4 +1,4 @@
-"""What clients over HTTPS asked of a cluster, for tests of these clients."""
+"""A log of the requests that HTTPS clients sent to a cluster, for tests of these clients."""
 
 from __future__ import annotations
 
@@ -9,14 +9,14 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.protocol import Request
-from orchestrator.embedding.standing import Call, is_for
+from orchestrator.embedding.standing import ClientCall, matches_call
 
-MAX_ASKED = 10_000
+MAX_LOGGED_REQUESTS = 10_000
 """Maximum number of requests in the log; the oldest are dropped."""
 
 
-class Asked(msgspec.Struct, frozen=True):
-    """One request. ``at`` is in seconds since the start, on the cluster's clock; ``code`` 0: it got no answer.
+class LoggedRequest(msgspec.Struct, frozen=True):
+    """One request. ``at`` is in seconds since the start, on the cluster's clock; ``code`` 0: it got no response.
 
     ``body`` is the object or patch that was sent; None for reads and for paths that are no resources.
     """
@@ -33,17 +33,19 @@ class Asked(msgspec.Struct, frozen=True):
         return f"{self.at:8.3f} s  {self.code or 'lost'}  {self.verb} {self.path}  by {self.agent or self.user}"
 
 
-class AskedLog:
+class RequestLog:
     """Keeps the newest requests."""
 
     def __init__(self) -> None:
-        self._held: deque[tuple[Call, Asked]] = deque(maxlen=MAX_ASKED)
+        self._entries: deque[tuple[ClientCall, LoggedRequest]] = deque(maxlen=MAX_LOGGED_REQUESTS)
 
-    def add(self, at: float, call: Call, code: int, request: Request | None) -> None:
+    def add(self, at: float, call: ClientCall, code: int, request: Request | None) -> None:
         """Record a call. ``request`` is None if the call was not for a resource, or was refused before decoding."""
-        one = request or call.requests[0]
+        api_request = request or call.requests[0]
         body = msgspec.msgpack.decode(request.body) if request is not None and request.body else None
-        self._held.append((call, Asked(at, call.user, call.agent, str(one.verb), call.text(), code, body)))
+        self._entries.append(
+            (call, LoggedRequest(at, call.user, call.agent, str(api_request.verb), call.text(), code, body))
+        )
 
-    def find(self, who: str, verb: str, path: str) -> Iterator[Asked]:
-        return (asked for call, asked in self._held if is_for(call, who, verb, path))
+    def find(self, who: str, verb: str, path: str) -> Iterator[LoggedRequest]:
+        return (logged for call, logged in self._entries if matches_call(call, who, verb, path))

@@ -10,16 +10,16 @@ from types import TracebackType
 from typing import Any, TypeVar
 
 from orchestrator.daemon.loop import new_loop
-from orchestrator.embedding.asked import Asked
+from orchestrator.embedding.asked import LoggedRequest
 from orchestrator.embedding.fields import Fields
 from orchestrator.embedding.goal import Goal
 from orchestrator.embedding.guest import Guest
 from orchestrator.embedding.injection import Faults
 from orchestrator.embedding.manifests import Manifest
-from orchestrator.embedding.remote import Remote
-from orchestrator.embedding.short_names import blocking
+from orchestrator.embedding.remote import CrossLoopProxy
+from orchestrator.embedding.short_names import make_blocking
 from orchestrator.embedding.verbs import ClusterVerbs
-from orchestrator.embedding.watching import Seen
+from orchestrator.embedding.watching import WatchEvent
 from orchestrator.embedding.webhooks import WebhookServing
 from orchestrator.kubelet.runtime.behaviour import Rule
 
@@ -27,14 +27,15 @@ T = TypeVar("T")
 
 
 class BlockingCluster:
-    """``with Cluster.start(nodes=3) as cluster``: the verbs of ``Cluster``, each of which blocks its caller.
+    """A cluster with the verbs of ``Cluster``, each of which blocks its caller: ``with Cluster.start(nodes=3) as
+    cluster``.
 
     Methods may be called from several threads and raise what the verb raises. With ``serve`` the loop is the daemon's
     (uvloop); without it asyncio's own, because virtual time needs to see which callbacks are ready.
     """
 
     def __init__(self, make: Callable[[], ClusterVerbs], *, serve: bool = False) -> None:
-        self._make = make
+        self._make_cluster = make
         self._new_loop = new_loop if serve else asyncio.new_event_loop
         self._started = threading.Event()
         self._failure: BaseException | None = None
@@ -42,27 +43,27 @@ class BlockingCluster:
         self._stopping: asyncio.Event
         self.cluster: ClusterVerbs
         """The asynchronous cluster; use it only in code that runs on its loop."""
-        self._thread = threading.Thread(target=self._run, name="podium cluster", daemon=True)
+        self._thread = threading.Thread(target=self._run_thread, name="podium cluster", daemon=True)
         self._thread.start()
         self._started.wait()
-        self._raise()
+        self._raise_thread_failure()
 
-    def _run(self) -> None:
+    def _run_thread(self) -> None:
         try:
             with asyncio.Runner(loop_factory=self._new_loop) as runner:
-                runner.run(self._live())
+                runner.run(self._run_until_stopped())
         except BaseException as failure:
             self._failure = failure
         finally:
             self._started.set()
 
-    async def _live(self) -> None:
+    async def _run_until_stopped(self) -> None:
         self._loop, self._stopping = asyncio.get_running_loop(), asyncio.Event()
-        cluster = self._make()
+        cluster = self._make_cluster()
         async with cluster:
             self.cluster = cluster
             self.faults = BlockingFaults(self, cluster.faults)
-            self.client = Remote(cluster.client, self.call)
+            self.client = CrossLoopProxy(cluster.client, self.call)
             """The typed client. Its methods block."""
             self._started.set()
             await self._stopping.wait()
@@ -72,9 +73,9 @@ class BlockingCluster:
         if self._thread.is_alive():
             self._loop.call_soon_threadsafe(self._stopping.set)
             self._thread.join()
-        self._raise()
+        self._raise_thread_failure()
 
-    def _raise(self) -> None:
+    def _raise_thread_failure(self) -> None:
         failure, self._failure = self._failure, None
         if failure is not None:
             raise failure
@@ -118,14 +119,14 @@ class BlockingCluster:
     def delete(self, what: str, name: str = "", *, namespace: str = "", **options: Any) -> None:
         self.call(self.cluster.delete(what, name, namespace=namespace, **options))
 
-    def watch(self, what: str, **options: Any) -> Iterator[Seen]:
+    def watch(self, what: str, **options: Any) -> Iterator[WatchEvent]:
         """Every change in order. The watch ends when the iterator is closed."""
         changes = self.cluster.watch(what, **options)
         try:
             while True:
-                yield self.call(_next(changes))
+                yield self.call(_next_event(changes))
         finally:
-            self.call(_close(changes))
+            self.call(_close_watch(changes))
 
     def why(self, what: str, name: str = "", *, namespace: str = "", chain: bool = False) -> str:
         return self.call(self.cluster.why(what, name, namespace=namespace, chain=chain))
@@ -136,7 +137,7 @@ class BlockingCluster:
     def kubeconfig(self, *, namespace: str = "") -> str:
         return self.cluster.kubeconfig(namespace=namespace)
 
-    def asked(self, who: str = "*", *, verb: str = "*", path: str = "*") -> builtins.list[Asked]:
+    def asked(self, who: str = "*", *, verb: str = "*", path: str = "*") -> builtins.list[LoggedRequest]:
         return self.cluster.asked(who, verb=verb, path=path)
 
     def beside(self, program: Coroutine[Any, Any, Any], **options: Any) -> Guest:
@@ -163,26 +164,26 @@ class BlockingCluster:
     def injecting(self) -> Faults:
         return self.cluster.faults
 
-    do = blocking(Faults.do)
-    kill = blocking(Faults.kill)
-    power_off = blocking(Faults.power_off)
-    revive = blocking(Faults.revive)
-    partition = blocking(Faults.partition)
-    drop = blocking(Faults.drop)
-    delay = blocking(Faults.delay)
-    refuse = blocking(Faults.refuse)
-    time_out = blocking(Faults.time_out)
-    outage = blocking(Faults.outage)
-    cut_watches = blocking(Faults.cut_watches)
-    slow_disk = blocking(Faults.slow_disk)
-    fail_pull = blocking(Faults.fail_pull)
-    clock_skew = blocking(Faults.clock_skew)
-    suffer = blocking(Faults.suffer)
-    heal = blocking(Faults.heal)
+    do = make_blocking(Faults.do)
+    kill = make_blocking(Faults.kill)
+    power_off = make_blocking(Faults.power_off)
+    revive = make_blocking(Faults.revive)
+    partition = make_blocking(Faults.partition)
+    drop = make_blocking(Faults.drop)
+    delay = make_blocking(Faults.delay)
+    refuse = make_blocking(Faults.refuse)
+    time_out = make_blocking(Faults.time_out)
+    outage = make_blocking(Faults.outage)
+    cut_watches = make_blocking(Faults.cut_watches)
+    slow_disk = make_blocking(Faults.slow_disk)
+    fail_pull = make_blocking(Faults.fail_pull)
+    clock_skew = make_blocking(Faults.clock_skew)
+    suffer = make_blocking(Faults.suffer)
+    heal = make_blocking(Faults.heal)
 
 
 class BlockingFaults:
-    """``cluster.faults`` of a blocking cluster: the methods of ``Faults``, each of which blocks its caller."""
+    """The ``cluster.faults`` of a blocking cluster: the methods of ``Faults``, each of which blocks its caller."""
 
     def __init__(self, cluster: BlockingCluster, faults: Faults) -> None:
         self.call = cluster.call
@@ -191,28 +192,28 @@ class BlockingFaults:
         self.suffered = faults.suffered
         self.counts = faults.counts
 
-    do = blocking(Faults.do)
-    kill = blocking(Faults.kill)
-    power_off = blocking(Faults.power_off)
-    revive = blocking(Faults.revive)
-    partition = blocking(Faults.partition)
-    drop = blocking(Faults.drop)
-    delay = blocking(Faults.delay)
-    refuse = blocking(Faults.refuse)
-    time_out = blocking(Faults.time_out)
-    outage = blocking(Faults.outage)
-    cut_watches = blocking(Faults.cut_watches)
-    slow_disk = blocking(Faults.slow_disk)
-    fail_pull = blocking(Faults.fail_pull)
-    clock_skew = blocking(Faults.clock_skew)
-    suffer = blocking(Faults.suffer)
-    heal = blocking(Faults.heal)
+    do = make_blocking(Faults.do)
+    kill = make_blocking(Faults.kill)
+    power_off = make_blocking(Faults.power_off)
+    revive = make_blocking(Faults.revive)
+    partition = make_blocking(Faults.partition)
+    drop = make_blocking(Faults.drop)
+    delay = make_blocking(Faults.delay)
+    refuse = make_blocking(Faults.refuse)
+    time_out = make_blocking(Faults.time_out)
+    outage = make_blocking(Faults.outage)
+    cut_watches = make_blocking(Faults.cut_watches)
+    slow_disk = make_blocking(Faults.slow_disk)
+    fail_pull = make_blocking(Faults.fail_pull)
+    clock_skew = make_blocking(Faults.clock_skew)
+    suffer = make_blocking(Faults.suffer)
+    heal = make_blocking(Faults.heal)
 
 
-async def _next(changes: Any) -> Seen:
-    seen: Seen = await anext(changes)
-    return seen
+async def _next_event(changes: Any) -> WatchEvent:
+    event: WatchEvent = await anext(changes)
+    return event
 
 
-async def _close(changes: Any) -> None:
+async def _close_watch(changes: Any) -> None:
     await changes.aclose()

@@ -7,7 +7,7 @@ from typing import Any
 from actors import Clock
 
 
-class Calendar:
+class WallClockPatch:
     """Within this context the whole process sees the cluster's time. It may be entered several times."""
 
     def __init__(self, clock: Clock) -> None:
@@ -15,19 +15,19 @@ class Calendar:
 
         self._travel = time_machine.travel
         self._clock = clock
-        self._journey: Any = None
+        self._time_travel: Any = None
         self._depth = 0
 
     def __enter__(self) -> None:
         now = self._clock.time()
         if self._depth == 0:
-            self._journey = self._travel(now, tick=False)
-            self._place = self._journey.start()
+            self._time_travel = self._travel(now, tick=False)
+            self._traveller = self._time_travel.start()
         else:
-            self._place.move_to(now)
+            self._traveller.move_to(now)
         self._depth += 1
 
     def __exit__(self, *_: object) -> None:
         self._depth -= 1
         if self._depth == 0:
-            self._journey.stop()
+            self._time_travel.stop()

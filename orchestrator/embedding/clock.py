@@ -14,24 +14,24 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from actors.testing.loop import EPOCH
-from orchestrator.embedding.turns import quick, run_turns
+from orchestrator.embedding.turns import get_ready_queue, run_ready_callbacks
 
-BUSY_TURNS = 4096
+MAX_BUSY_ITERATIONS = 4096
 """After this many iterations of a loop that other code keeps busy, the work of the last timer counts as done. The
 longest chain of messages in one instant, the stop of a whole cluster, takes some hundreds."""
-BLIND_TURNS = 256
+BLIND_ITERATIONS = 256
 """The number of loop iterations before each time jump, if the loop hides its queue of ready callbacks."""
 
-OUTSIDE_SECONDS = 0.001
+IDLE_POLL_SECONDS = 0.001
 """Real time between two checks while no timer is set: the result is expected from a thread or a socket."""
-MOMENT_SECONDS = 1e-6
+TIMER_RESOLUTION_SECONDS = 1e-6
 """Timers this close together fire at the same instant. One second of a wall clock, computed from two start times, may
 differ by a rounding error."""
-MANY_CANCELLED = 64
+REBUILD_THRESHOLD = 64
 """The heap of timers is rebuilt only when it has more cancelled timers than this."""
 
 
-class Pending:
+class VirtualTimer:
     """A scheduled call."""
 
     __slots__ = ("_clock", "function", "when")
@@ -53,11 +53,11 @@ class VirtualClock:
     def __init__(self, epoch: float = EPOCH) -> None:
         self._epoch = epoch
         self._now = 0.0
-        self._count = 0
+        self._sequence = 0
         self._cancelled = 0
-        self._timers: list[tuple[float, int, Pending]] = []
+        self._timers: list[tuple[float, int, VirtualTimer]] = []
         self._waiters = 0
-        self._outside = 0
+        self._external_waits = 0
         self._rest_until = 0.0
         self._driver: asyncio.Task[None] | None = None
         self.jumps = 0
@@ -76,16 +76,16 @@ class VirtualClock:
         finally:
             handle.cancel()
 
-    def call_later(self, seconds: float, function: Callable[[], object]) -> Pending:
-        self._count += 1
-        pending = Pending(self, self._now + max(seconds, 0.0), function)
-        heapq.heappush(self._timers, (pending.when, self._count, pending))
+    def call_later(self, seconds: float, function: Callable[[], object]) -> VirtualTimer:
+        self._sequence += 1
+        pending = VirtualTimer(self, self._now + max(seconds, 0.0), function)
+        heapq.heappush(self._timers, (pending.when, self._sequence, pending))
         return pending
 
     def cancelled(self) -> None:
         """Count a cancelled timer; rebuild the heap when most of its timers are cancelled."""
         self._cancelled += 1
-        if self._cancelled > MANY_CANCELLED and self._cancelled * 2 > len(self._timers):
+        if self._cancelled > REBUILD_THRESHOLD and self._cancelled * 2 > len(self._timers):
             self._timers = [entry for entry in self._timers if entry[2].function is not None]
             heapq.heapify(self._timers)
             self._cancelled = 0
@@ -95,7 +95,7 @@ class VirtualClock:
         """Within this context time jumps whenever the loop is idle."""
         self._waiters += 1
         if self._driver is None:
-            self._driver = asyncio.get_running_loop().create_task(self._drive(), name="virtual time")
+            self._driver = asyncio.get_running_loop().create_task(self._advance_when_idle(), name="virtual time")
         try:
             yield
         finally:
@@ -108,11 +108,11 @@ class VirtualClock:
     def outside(self) -> Iterator[None]:
         """Within this context virtual time stands still, because the cluster waits for a program that runs in real
         time."""
-        self._outside += 1
+        self._external_waits += 1
         try:
             yield
         finally:
-            self._outside -= 1
+            self._external_waits -= 1
 
     def rest(self, seconds: float) -> None:
         """Pause virtual time for ``seconds`` of real time, so that an external client has time to react."""
@@ -131,41 +131,41 @@ class VirtualClock:
         end = self._now + seconds
         while self._now < end:
             await self.still()
-            if self._waiters or self._outside or not wanted():
+            if self._waiters or self._external_waits or not wanted():
                 return
-            due = self._next()
+            due = self._next_deadline()
             if due is None or due > end:
                 self._now = max(self._now, end)
             else:
-                self._jump(due)
+                self._fire_due_timers(due)
 
     async def still(self) -> None:
         """Return when all work that is due now is done."""
         loop = asyncio.get_running_loop()
         ready = getattr(loop, "_ready", None)
-        quickly = quick(loop)
-        turns = 0
-        while turns < (BLIND_TURNS if ready is None else BUSY_TURNS):
-            if quickly is None:
+        fast_runner = get_ready_queue(loop)
+        iterations = 0
+        while iterations < (BLIND_ITERATIONS if ready is None else MAX_BUSY_ITERATIONS):
+            if fast_runner is None:
                 await asyncio.sleep(0)
-                turns += 1
+                iterations += 1
             else:
-                turns += max(1, await run_turns(loop, quickly))
+                iterations += max(1, await run_ready_callbacks(loop, fast_runner))
             if ready is not None and not ready:
                 return
 
-    async def _drive(self) -> None:
+    async def _advance_when_idle(self) -> None:
         while True:
             await self.still()
-            due = None if self._outside or self.resting else self._next()
+            due = None if self._external_waits or self.resting else self._next_deadline()
             if due is None:
-                await asyncio.sleep(OUTSIDE_SECONDS)
+                await asyncio.sleep(IDLE_POLL_SECONDS)
             else:
-                self._jump(due)
+                self._fire_due_timers(due)
 
-    def _jump(self, due: float) -> None:
+    def _fire_due_timers(self, due: float) -> None:
         self.jumps += 1
-        while self._timers and self._timers[0][0] <= due + MOMENT_SECONDS:
+        while self._timers and self._timers[0][0] <= due + TIMER_RESOLUTION_SECONDS:
             when, _, pending = heapq.heappop(self._timers)
             self._now = max(self._now, when)
             function, pending.function = pending.function, None
@@ -174,7 +174,7 @@ class VirtualClock:
             else:
                 function()
 
-    def _next(self) -> float | None:
+    def _next_deadline(self) -> float | None:
         while self._timers and self._timers[0][2].function is None:
             heapq.heappop(self._timers)
             self._cancelled -= 1

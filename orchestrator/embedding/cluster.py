@@ -22,13 +22,13 @@ from actors.testing.loop import DeterministicLoop
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apimachinery.timestamps import parse_time
-from orchestrator.apiserver.reads.past import PastStorage
+from orchestrator.apiserver.reads.past import PastStoreClient
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES, SERVICEACCOUNTS
 from orchestrator.client.mailbox import MailboxTransport
-from orchestrator.composition.entrance import Entrance
-from orchestrator.composition.identities import MASTERS
-from orchestrator.composition.membership import node_names
+from orchestrator.composition.entrance import EarlyListener
+from orchestrator.composition.identities import ADMIN_IDENTITY
+from orchestrator.composition.membership import list_node_names
 from orchestrator.daemon.config import ClusterConfig
 from orchestrator.daemon.config import scheduler as read_scheduler
 from orchestrator.daemon.errors import ConfigError
@@ -36,24 +36,24 @@ from orchestrator.embedding import door
 from orchestrator.embedding.blocking import BlockingCluster
 from orchestrator.embedding.clock import VirtualClock, running_loop
 from orchestrator.embedding.errors import NotDeterministic
-from orchestrator.embedding.goal import condition
-from orchestrator.embedding.members import Seat
-from orchestrator.embedding.passing import PassingTransport
+from orchestrator.embedding.goal import find_condition
+from orchestrator.embedding.members import Membership
+from orchestrator.embedding.passing import TimeAdvancingTransport
 from orchestrator.embedding.verbs import ClusterVerbs
-from orchestrator.kubelet.runtime.runtime import Machine
+from orchestrator.kubelet.runtime.runtime import MachineInfo
 from orchestrator.kubelet.runtime.simulated import DEFAULT_MACHINE
 from orchestrator.kubelet.skewed_clock import SkewedClock
 from orchestrator.memory.policy import EMBEDDED
-from orchestrator.store.archive.keeping import Keeping
+from orchestrator.store.archive.keeping import ArchiveRetention
 from orchestrator.store.retention import COMPACT_MAX_SECONDS, Retention
 
 if TYPE_CHECKING:
     from orchestrator.kubelet.runtime.behaviour import Rule
     from orchestrator.scheduler.configuration import SchedulerConfiguration
-    from orchestrator.testing.forking import Picture
+    from orchestrator.testing.forking import PodsByWorkload
     from orchestrator.testing.recorded import Skipped
 
-RARELY_CHECKED = Retention(check_seconds=COMPACT_MAX_SECONDS)
+VIRTUAL_TIME_RETENTION = Retention(check_seconds=COMPACT_MAX_SECONDS)
 """The store's retention settings in virtual time. Checks are rare, because the virtual clock stops at each timer."""
 START_POLL_SECONDS = 0.001
 START_SECONDS = 30.0
@@ -64,7 +64,7 @@ class Cluster(ClusterVerbs):
     """A cluster of ``nodes`` simulated machines, each with ``cpu`` and ``memory`` (Kubernetes quantities).
 
     State is in memory, or in ``data_dir``, where the next start finds it. ``serve`` opens an HTTPS port on loopback, or
-    uses an ``Entrance`` that is open already.
+    uses an ``EarlyListener`` that is open already.
     ``clock`` is "real", "virtual" or a ``Clock``. Virtual time advances while one of the cluster's methods waits; with
     ``serve`` only in ``advance``, ``wait`` and ``settle``. On a deterministic loop the clock is always the loop's.
     ``begin`` is when virtual time begins, as a datetime or RFC 3339 text: now, or on a deterministic loop always the
@@ -84,7 +84,7 @@ class Cluster(ClusterVerbs):
         *,
         runtime: str = "simulated",
         data_dir: str | Path | None = None,
-        serve: bool | Entrance = False,
+        serve: bool | EarlyListener = False,
         clock: str | Clock = "real",
         begin: datetime | str | None = None,
         seed: int | None = None,
@@ -93,37 +93,37 @@ class Cluster(ClusterVerbs):
         namespace: str = "default",
         scheduler: SchedulerConfiguration | Object | str | Path | None = None,
         tap: Tap | None = None,
-        seat: Seat | None = None,
+        seat: Membership | None = None,
         history: bool = False,
         system_pods: bool = False,
         service_cidr: str = "10.96.0.0/12",
         load_balancer_addresses: str = "",
         behaviours: Sequence[Rule] = (),
     ) -> None:
-        seat = seat or Seat()
-        entrance = serve if isinstance(serve, Entrance) else None
-        listener = entrance.listener if entrance else door.listen() if serve else None
+        seat = seat or Membership()
+        reserved_listener = serve if isinstance(serve, EarlyListener) else None
+        listener = reserved_listener.listener if reserved_listener else door.listen_on_loopback() if serve else None
         config = ClusterConfig(
             data_dir=Path(data_dir) if data_dir is not None else None,
             listen=listener.getsockname() if listener else None,
             nodes=nodes,
             runtime=runtime,
-            scheduler=_scheduler(scheduler),
+            scheduler=_read_scheduler_config(scheduler),
             member=seat.member,
             members=dict(seat.members),
-            history=Keeping() if history else None,
+            history=ArchiveRetention() if history else None,
             service_cidr=service_cidr,
             load_balancer_addresses=load_balancer_addresses,
         )
         loop = running_loop()
-        self._injected = _chosen(clock, loop, config, begin)
+        self._injected_clock = _choose_clock(clock, loop, config, begin)
         super().__init__(
             config,
-            clock=self._injected,
-            seed=_seed(seed, loop),
+            clock=self._injected_clock,
+            seed=_resolve_seed(seed, loop),
             tap=tap,
-            pki=door.keys(config, entrance.folder if entrance else None) if serve else None,
-            machine=_machine(cpu, memory),
+            pki=door.prepare_pki(config, reserved_listener.folder if reserved_listener else None) if serve else None,
+            machine=_build_machine(cpu, memory),
             peering=seat.peering,
             disk=seat.disk,
             listener=listener,
@@ -131,8 +131,8 @@ class Cluster(ClusterVerbs):
         self.namespace = namespace
         self._system_pods = system_pods
         self._rules = tuple(behaviours)
-        if isinstance(self._injected, VirtualClock):
-            self.retention = RARELY_CHECKED
+        if isinstance(self._injected_clock, VirtualClock):
+            self.retention = VIRTUAL_TIME_RETENTION
 
     @classmethod
     def start(cls, nodes: int = 1, **options: Any) -> BlockingCluster:
@@ -152,64 +152,66 @@ class Cluster(ClusterVerbs):
             yield copy
 
     async def copier(self, at: int | str, *, serve: bool) -> Callable[[], Fork]:
-        from orchestrator.testing.forking import objects_of
+        from orchestrator.testing.forking import decode_store_objects
 
         if not str(at).isdecimal():
             raise ValueError(f"at: expected a revision, such as a resourceVersion, found {at!r}")
         at = int(at)
         source = self.system.ref("server/recorder") if at and self.config.history else self.store
-        with self._asking():
-            dump = objects_of((await PastStorage(source, at).range("")).values)
+        with self._request_time_context():
+            dump = decode_store_objects((await PastStoreClient(source, at).range("")).values)
         now = datetime.fromtimestamp(self.system.clock.time(), UTC)
-        alike: dict[str, Any] = {"namespace": self.namespace, "service_cidr": self.config.service_cidr}
-        return partial(Fork, dump, self._rules, begin=now, serve=serve, scheduler=self.config.scheduler, **alike)
+        shared_options: dict[str, Any] = {"namespace": self.namespace, "service_cidr": self.config.service_cidr}
+        return partial(
+            Fork, dump, self._rules, begin=now, serve=serve, scheduler=self.config.scheduler, **shared_options
+        )
 
     async def __aenter__(self) -> Cluster:
-        with self._passing():
+        with self._let_time_pass():
             await super().__aenter__()
         return self
 
-    async def _stop(self) -> None:
+    async def _stop_components(self) -> None:
         try:
-            with self._passing():
+            with self._let_time_pass():
                 try:
                     await self.guests.stop()
                 finally:
-                    await super()._stop()
+                    await super()._stop_components()
         finally:
-            if isinstance(self._injected, VirtualClock):
-                EMBEDDED.idle()
+            if isinstance(self._injected_clock, VirtualClock):
+                EMBEDDED.restore_thresholds()
 
-    async def _start(self) -> None:
-        if isinstance(self._injected, VirtualClock):
-            EMBEDDED.busy()
-        await super()._start()
-        own = MailboxTransport(self.api, MASTERS)
-        self.client = Client(PassingTransport(own, self._asking))
-        await self._until_usable()
+    async def _start_components(self) -> None:
+        if isinstance(self._injected_clock, VirtualClock):
+            EMBEDDED.raise_thresholds()
+        await super()._start_components()
+        admin_transport = MailboxTransport(self.api, ADMIN_IDENTITY)
+        self.client = Client(TimeAdvancingTransport(admin_transport, self._request_time_context))
+        await self._wait_until_usable()
 
-    async def _until_usable(self) -> None:
+    async def _wait_until_usable(self) -> None:
         """Wait until every node is ready and pods can be created in the default namespace."""
-        await self._until(self._is_usable)
+        await self._poll_until(self._is_usable)
         if self._system_pods and self.config.nodes:
             from orchestrator.embedding import system_pods
 
-            await self._until(lambda: system_pods.allowed(self.client))
-            await system_pods.create(self.client, node_names(self.config))
-            await self._until(lambda: system_pods.running(self.client, self.config.nodes))
+            await self._poll_until(lambda: system_pods.can_create_pods(self.client))
+            await system_pods.create_workloads(self.client, list_node_names(self.config))
+            await self._poll_until(lambda: system_pods.are_all_running(self.client, self.config.nodes))
         self.usable.set()
 
-    async def _until(self, check: Callable[[], Awaitable[bool]]) -> None:
+    async def _poll_until(self, check: Callable[[], Awaitable[bool]]) -> None:
         clock = self.system.clock
-        end = clock.monotonic() + START_SECONDS
-        while not await check() and clock.monotonic() < end:
+        deadline = clock.monotonic() + START_SECONDS
+        while not await check() and clock.monotonic() < deadline:
             await clock.sleep(START_POLL_SECONDS)
 
     async def _is_usable(self) -> bool:
         if not (await self.client.list(SERVICEACCOUNTS, "default")).items:
             return False
         nodes = (await self.client.list(NODES)).objects()
-        ready = [held for held in nodes if (condition(held, "Ready") or {}).get("status") == "True"]
+        ready = [node for node in nodes if (find_condition(node, "Ready") or {}).get("status") == "True"]
         return len(ready) >= self.config.nodes
 
 
@@ -219,35 +221,35 @@ class Fork(Cluster):
     def __init__(self, dump: Sequence[Object], rules: Sequence[Rule] = (), **options: Any) -> None:
         super().__init__(0, clock="virtual", **options)
         self._dump = dump
-        self._inherited = rules
+        self._inherited_rules = rules
         self.skipped: list[Skipped] = []
         """The objects that could not be copied into this cluster, each with the reason."""
-        self.before: Picture = {}
+        self.before: PodsByWorkload = {}
         """The pods of each workload when this copy of a cluster started."""
 
     async def __aenter__(self) -> Fork:
-        from orchestrator.testing.forking import look, restore_in_place
+        from orchestrator.testing.forking import read_workload_pods, restore_in_place
 
         await super().__aenter__()
         try:
-            self.behave(*self._inherited)
+            self.behave(*self._inherited_rules)
             self.skipped = await restore_in_place(self, self._dump)
-            self.before = await look(self)
+            self.before = await read_workload_pods(self)
         except BaseException:
-            await self._stop()
+            await self._stop_components()
             raise
         return self
 
     async def changes(self, within: float = 600.0) -> list[str]:
         """Let the copy settle, and say what became of the pods of each workload. Raises ``Unmet``."""
-        from orchestrator.testing.forking import changes, let_pods_leave, look
+        from orchestrator.testing.forking import describe_changes, read_workload_pods, wait_for_evictions
 
-        await let_pods_leave(self, within)
+        await wait_for_evictions(self, within)
         await self.settle(timeout=within)
-        return changes(self.before, await look(self))
+        return describe_changes(self.before, await read_workload_pods(self))
 
 
-def _seed(seed: int | None, loop: Any) -> int | None:
+def _resolve_seed(seed: int | None, loop: Any) -> int | None:
     if isinstance(loop, DeterministicLoop):
         return loop.seed if seed is None else seed
     if seed is not None:
@@ -255,31 +257,33 @@ def _seed(seed: int | None, loop: Any) -> int | None:
     return None
 
 
-def _scheduler(given: SchedulerConfiguration | Object | str | Path | None) -> SchedulerConfiguration | None:
-    if given is None or not isinstance(given, dict | str | Path):
-        return given
-    return read_scheduler(str(given) if isinstance(given, Path) else given, Path())
+def _read_scheduler_config(
+    config: SchedulerConfiguration | Object | str | Path | None,
+) -> SchedulerConfiguration | None:
+    if config is None or not isinstance(config, dict | str | Path):
+        return config
+    return read_scheduler(str(config) if isinstance(config, Path) else config, Path())
 
 
-def _chosen(clock: str | Clock, loop: Any, config: ClusterConfig, begin: datetime | str | None) -> Clock | None:
+def _choose_clock(clock: str | Clock, loop: Any, config: ClusterConfig, begin: datetime | str | None) -> Clock | None:
     """The clock to inject. None: the loop's own, which is virtual on a deterministic loop."""
-    wanted = None if begin is None else _moment(begin)
-    if wanted is not None and clock != "virtual" and not isinstance(loop, DeterministicLoop):
+    start_time = None if begin is None else _parse_start_time(begin)
+    if start_time is not None and clock != "virtual" and not isinstance(loop, DeterministicLoop):
         raise ConfigError("begin", 'only virtual time can begin at another moment: clock="virtual"')
     if not isinstance(clock, str):
         return clock
     if clock not in ("real", "virtual"):
         raise ConfigError("clock", f'expected "real", "virtual" or a Clock, found {clock!r}')
     if isinstance(loop, DeterministicLoop):
-        return None if wanted is None else _shifted(LoopClock(loop), wanted)
+        return None if start_time is None else _shift_clock(LoopClock(loop), start_time)
     if clock == "real":
         return None
     if config.data_dir is not None or config.runtime != "simulated":
         raise ConfigError("clock", "virtual time needs the simulated disk and runtime: no data_dir, no real containers")
-    return VirtualClock(time.time() if wanted is None else wanted)
+    return VirtualClock(time.time() if start_time is None else start_time)
 
 
-def _moment(begin: datetime | str) -> float:
+def _parse_start_time(begin: datetime | str) -> float:
     if isinstance(begin, datetime):
         return begin.timestamp()
     try:
@@ -288,19 +292,19 @@ def _moment(begin: datetime | str) -> float:
         raise ConfigError("begin", f"expected a time such as 2026-02-28T23:59:00Z, found {begin!r}") from error
 
 
-def _shifted(clock: Clock, begin: float) -> Clock:
+def _shift_clock(clock: Clock, begin: float) -> Clock:
     shifted = SkewedClock(clock)
     shifted.skew_seconds = begin - clock.time()
     return shifted
 
 
-def _machine(cpu: str, memory: str) -> Machine | None:
+def _build_machine(cpu: str, memory: str) -> MachineInfo | None:
     if not cpu and not memory:
         return None
-    standard = DEFAULT_MACHINE
-    return Machine(
-        cpu_millis=Quantity.parse(cpu).milli() if cpu else standard.cpu_millis,
-        memory_bytes=Quantity.parse(memory).value() if memory else standard.memory_bytes,
-        storage_bytes=standard.storage_bytes,
-        runtime_version=standard.runtime_version,
+    defaults = DEFAULT_MACHINE
+    return MachineInfo(
+        cpu_millis=Quantity.parse(cpu).milli() if cpu else defaults.cpu_millis,
+        memory_bytes=Quantity.parse(memory).value() if memory else defaults.memory_bytes,
+        storage_bytes=defaults.storage_bytes,
+        runtime_version=defaults.runtime_version,
     )

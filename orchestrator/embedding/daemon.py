@@ -8,34 +8,34 @@ from typing import Any
 
 from aiohttp import web
 
-from orchestrator.apiserver.http.door import HttpDoor
+from orchestrator.apiserver.http.door import HttpServer
 from orchestrator.apiserver.http.routing import Exchange, Handler
 from orchestrator.client.protocol import ApiRequest, Response
 from orchestrator.embedding.errors import TimeIsReal
 from orchestrator.embedding.faulty import FaultyCluster
 from orchestrator.embedding.injection import Faults
-from orchestrator.embedding.served_door import ServedDoor
-from orchestrator.embedding.switches import Switches
+from orchestrator.embedding.served_door import EmbeddedServer
+from orchestrator.embedding.switches import ClusterControlRoutes
 
 
-class DaemonDoor(ServedDoor):
+class DaemonServer(EmbeddedServer):
     """Skips fault injection while no fault is in force, except for watches, which can be cut at any time."""
 
     async def intercept_request(self, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
-        if self._links.sound and "watch" not in exchange.request.raw_path:
+        if self._links.is_healthy and "watch" not in exchange.request.raw_path:
             return await call_next(exchange)
         return await super().intercept_request(call_next, exchange)
 
     async def ask(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
-        if self._links.sound:
-            return await HttpDoor.ask(self, request, call, seconds)
+        if self._links.is_healthy:
+            return await HttpServer.ask(self, request, call, seconds)
         return await super().ask(request, call, seconds)
 
 
 class FaultyDaemon(FaultyCluster):
     """A daemon's cluster with fault injection. It runs in real time."""
 
-    door_type = DaemonDoor
+    door_type = DaemonServer
     virtual = False
 
     @cached_property
@@ -45,8 +45,8 @@ class FaultyDaemon(FaultyCluster):
     async def advance(self, seconds: float = 0.0) -> None:
         raise TimeIsReal("advance()")
 
-    def make_door(self, *args: Any, **options: Any) -> ServedDoor:
+    def make_door(self, *args: Any, **options: Any) -> EmbeddedServer:
         self.usable.set()
-        door = super().make_door(*args, **options)
-        door.switches = Switches(self)
-        return door
+        server = super().make_door(*args, **options)
+        server.switches = ClusterControlRoutes(self)
+        return server

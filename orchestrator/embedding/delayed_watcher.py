@@ -12,7 +12,7 @@ from actors.accepted import accepted_types
 from orchestrator.store.protocol import Changes, WatchEnded
 
 
-class Due(Tell, wire_name="orchestrator.embedding.delayed_watcher.Due"):
+class DeliverDelayed(Tell, wire_name="orchestrator.embedding.delayed_watcher.Due"):
     """Tells the actor to deliver the oldest delayed batch of watch events."""
 
 
@@ -29,8 +29,8 @@ class DelayedWatcher(Actor):
         self._accepted = _find_accepted_types(inner_type)
         self._lag = lag
         self._start_fails = start_fails
-        self._held: deque[Changes | WatchEnded] = deque()
-        self._last = 0.0
+        self._delayed_frames: deque[Changes | WatchEnded] = deque()
+        self._last_due = 0.0
         """When the newest held frame is due."""
 
     async def start(self) -> None:
@@ -41,12 +41,12 @@ class DelayedWatcher(Actor):
 
     async def receive(self, message: object) -> Any:
         match message:
-            case Due():
-                return await self._inner.receive(self._held.popleft())
+            case DeliverDelayed():
+                return await self._inner.receive(self._delayed_frames.popleft())
             case Changes() | WatchEnded():
                 seconds = self._lag()
-                if seconds > 0.0 or self._held:
-                    self._hold(message, seconds)
+                if seconds > 0.0 or self._delayed_frames:
+                    self._delay_frame(message, seconds)
                     return None
             case _ if not isinstance(message, self._accepted):
                 return await super().receive(message)
@@ -55,11 +55,11 @@ class DelayedWatcher(Actor):
     async def stop(self, exit: Any) -> None:
         await self._inner.stop(exit)
 
-    def _hold(self, message: Changes | WatchEnded, seconds: float) -> None:
+    def _delay_frame(self, message: Changes | WatchEnded, seconds: float) -> None:
         now = self.context.clock.monotonic()
-        self._last = max(self._last, now + seconds)
-        self._held.append(message)
-        self.context.send_after(self._last - now, Due())
+        self._last_due = max(self._last_due, now + seconds)
+        self._delayed_frames.append(message)
+        self.context.send_after(self._last_due - now, DeliverDelayed())
 
 
 @cache

@@ -6,7 +6,7 @@ import random
 from collections import Counter
 
 from actors import Clock
-from orchestrator.raft.entry import Entry, HardState
+from orchestrator.raft.entry import HardState, LogEntry
 from orchestrator.store.memory_log import MemoryLog
 
 
@@ -24,7 +24,7 @@ class SimulatedDisk(MemoryLog):
         """Set the clock and the random source of delays, and the counter of delayed appends."""
         self._clock, self._random, self._counts = clock, source, counts
 
-    async def append(self, state: HardState, entries: list[Entry]) -> None:
+    async def append(self, state: HardState, entries: list[LogEntry]) -> None:
         if self.slow_seconds and self._clock is not None:
             self._counts["append slowed"] += 1
             await self._clock.sleep(self.slow_seconds * self._random.random())

@@ -11,16 +11,16 @@ from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 
-from orchestrator.composition.pki import Pki, prepare
+from orchestrator.composition.pki import Pki, load_or_create_pki
 from orchestrator.daemon.config import ClusterConfig
 
 HOST = "127.0.0.1"
-IN_MEMORY = (Path("/dev/shm"),)
+RAM_DIRECTORIES = (Path("/dev/shm"),)
 """RAM-backed directories for keys. ``ssl`` loads keys only from files, which on a disk may take longer to delete than
 the keys take to create."""
 
 
-def listen() -> socket.socket:
+def listen_on_loopback() -> socket.socket:
     """Listen on a free loopback port. Binding it now keeps clusters that start at the same time from choosing the same
     port, and connections wait until the cluster accepts them."""
     return socket.create_server((HOST, 0))
@@ -30,7 +30,7 @@ def first_writable(folders: Iterable[Path]) -> Path | None:
     return next((folder for folder in folders if os.access(folder, os.W_OK | os.X_OK)), None)
 
 
-def keys(config: ClusterConfig, folder: Path | None = None) -> Pki:
+def prepare_pki(config: ClusterConfig, folder: Path | None = None) -> Pki:
     """The keys of a served cluster, from ``folder`` if it has some already.
 
     They are stored in the cluster's data directory; without one they are lost when it stops.
@@ -38,15 +38,15 @@ def keys(config: ClusterConfig, folder: Path | None = None) -> Pki:
     assert config.listen is not None, "only a cluster that listens needs keys"
     url = f"https://{HOST}:{config.listen[1]}"
     if config.data_dir is not None:
-        return prepare(config, url, time.time())
+        return load_or_create_pki(config, url, time.time())
     if folder is not None:
-        return prepare(replace(config, data_dir=folder), url, time.time())
-    with tempfile.TemporaryDirectory(prefix="podium-", dir=first_writable(IN_MEMORY)) as name:
-        return prepare(replace(config, data_dir=Path(name)), url, time.time())
+        return load_or_create_pki(replace(config, data_dir=folder), url, time.time())
+    with tempfile.TemporaryDirectory(prefix="podium-", dir=first_writable(RAM_DIRECTORIES)) as name:
+        return load_or_create_pki(replace(config, data_dir=Path(name)), url, time.time())
 
 
-def of_namespace(kubeconfig: str, namespace: str) -> str:
-    """``kubeconfig`` with the default namespace of its context replaced."""
+def set_kubeconfig_namespace(kubeconfig: str, namespace: str) -> str:
+    """Return ``kubeconfig`` with the default namespace of its context replaced."""
     document = json.loads(kubeconfig)
     document["contexts"][0]["context"]["namespace"] = namespace
     return json.dumps(document, indent=2) + "\n"

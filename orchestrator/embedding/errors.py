@@ -4,7 +4,7 @@ from __future__ import annotations
 
 
 class NotDeterministic(RuntimeError):
-    """``seed=`` was given, but runs on this event loop are not reproducible."""
+    """A seed was given, but runs on this event loop are not reproducible."""
 
     def __init__(self, seed: int, loop: str) -> None:
         super().__init__(seed, loop)
@@ -42,10 +42,10 @@ class NotSimulated(RuntimeError):
 
 
 class NotServed(RuntimeError):
-    """``kubeconfig()`` was called on a cluster without an HTTPS port."""
+    """An operation such as ``kubeconfig()`` was called on a cluster without an HTTPS port."""
 
     def __str__(self) -> str:
-        return "a kubeconfig needs an HTTPS door, found none: Cluster(serve=True)"
+        return "a kubeconfig needs an HTTPS server, found none: Cluster(serve=True)"
 
 
 class NoSuchNode(LookupError):

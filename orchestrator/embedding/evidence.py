@@ -13,73 +13,73 @@ from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import NODES, PODS, Kind
 from orchestrator.embedding.reference import kind_of_object
-from orchestrator.embedding.unmet import Evidence, troubled_pods
-from orchestrator.store.protocol import Causes, Get, Step, StoreRequest, Value
+from orchestrator.embedding.unmet import Evidence, unready_pods
+from orchestrator.store.protocol import CauseStep, Get, GetCauses, StoreRequest, Value
 
 
-async def gather(client: Client, store: Ref[StoreRequest], kind: Kind, found: Object | None) -> Evidence:
-    """Reads the cluster state that explains the object ``found``. If the server fails, the result has only
-    ``found``."""
-    if found is None:
+async def gather_evidence(client: Client, store: Ref[StoreRequest], kind: Kind, obj: Object | None) -> Evidence:
+    """Read the cluster state that explains the object ``obj``. If the server fails, the result has only ``obj``."""
+    if obj is None:
         return Evidence(None)
     try:
-        everybody = (await client.list(PODS)).objects()
+        all_pods = (await client.list(PODS)).objects()
         nodes = (await client.list(NODES)).objects()
-        pods = belonging(kind, found, everybody)
-        steps, trigger = await _steps(store, kind, found, troubled_pods(pods))
+        pods = select_related_pods(kind, obj, all_pods)
+        steps, trigger = await _trace_causes(store, kind, obj, unready_pods(pods))
     except (StatusError, TransportError, ActorError):
-        return Evidence(found)
-    return Evidence(found, pods, nodes, everybody, steps, trigger)
+        return Evidence(obj)
+    return Evidence(obj, pods, nodes, all_pods, steps, trigger)
 
 
-def belonging(kind: Kind, found: Object, pods: Sequence[Object]) -> list[Object]:
+def select_related_pods(kind: Kind, obj: Object, pods: Sequence[Object]) -> list[Object]:
     """The pod itself, or the pods that a workload or Service selects, oldest first."""
-    meta, spec = found["metadata"], found.get("spec") or {}
+    meta, spec = obj["metadata"], obj.get("spec") or {}
     if kind == PODS:
-        return [found]
+        return [obj]
     selector = spec.get("selector")
     if not isinstance(selector, dict) or not selector:
         return []
-    whole = "matchLabels" in selector or "matchExpressions" in selector
-    chosen = from_label_selector(selector if whole else {"matchLabels": selector})
-    mine = [
+    is_label_selector = "matchLabels" in selector or "matchExpressions" in selector
+    label_selector = from_label_selector(selector if is_label_selector else {"matchLabels": selector})
+    selected = [
         pod
         for pod in pods
-        if pod["metadata"]["namespace"] == meta.get("namespace") and chosen.matches(pod["metadata"].get("labels") or {})
+        if pod["metadata"]["namespace"] == meta.get("namespace")
+        and label_selector.matches(pod["metadata"].get("labels") or {})
     ]
-    return sorted(mine, key=lambda pod: (pod["metadata"]["creationTimestamp"], pod["metadata"]["name"]))
+    return sorted(selected, key=lambda pod: (pod["metadata"]["creationTimestamp"], pod["metadata"]["name"]))
 
 
-async def _steps(
-    store: Ref[StoreRequest], kind: Kind, found: Object, troubled: Sequence[Object]
-) -> tuple[Sequence[Step], Sequence[Step]]:
+async def _trace_causes(
+    store: Ref[StoreRequest], kind: Kind, obj: Object, troubled: Sequence[Object]
+) -> tuple[Sequence[CauseStep], Sequence[CauseStep]]:
     """The causes of the first troubled pod: why its owner exists, and what created the pod. Without a troubled pod, the
     causes of the object's last change."""
     if not troubled:
-        value = await _value(store, kind, found)
-        return (await _causes(store, value.mod_revision) if value is not None else ()), ()
-    pod = await _value(store, PODS, troubled[0])
+        value = await _get_stored_value(store, kind, obj)
+        return (await _fetch_causes(store, value.mod_revision) if value is not None else ()), ()
+    pod = await _get_stored_value(store, PODS, troubled[0])
     if pod is None:
         return (), ()
-    made = await _causes(store, pod.create_revision)
-    wanted = made[:1]
+    pod_causes = await _fetch_causes(store, pod.create_revision)
+    owner_causes = pod_causes[:1]
     owner = controller_of(troubled[0]["metadata"])
-    about = kind_of_object(owner) if owner else None
-    if owner and about is not None:
-        named = {"metadata": {"name": owner["name"], "namespace": troubled[0]["metadata"]["namespace"]}}
-        value = await _value(store, about, named)
-        wanted += await _causes(store, value.create_revision) if value is not None else []
-    known = {step.revision for step in wanted}
-    return wanted, [step for step in made if step.revision not in known]
+    owner_kind = kind_of_object(owner) if owner else None
+    if owner and owner_kind is not None:
+        owner_stub = {"metadata": {"name": owner["name"], "namespace": troubled[0]["metadata"]["namespace"]}}
+        value = await _get_stored_value(store, owner_kind, owner_stub)
+        owner_causes += await _fetch_causes(store, value.create_revision) if value is not None else []
+    known = {step.revision for step in owner_causes}
+    return owner_causes, [step for step in pod_causes if step.revision not in known]
 
 
-async def _value(store: Ref[StoreRequest], kind: Kind, obj: Object) -> Value | None:
+async def _get_stored_value(store: Ref[StoreRequest], kind: Kind, obj: Object) -> Value | None:
     meta = obj["metadata"]
-    place = f"{meta['namespace']}/" if kind.namespaced else ""
-    found: Value | None = (await store.ask(Get([f"{kind.prefix}{place}{meta['name']}"]))).values[0]
-    return found
+    namespace_prefix = f"{meta['namespace']}/" if kind.namespaced else ""
+    value: Value | None = (await store.ask(Get([f"{kind.prefix}{namespace_prefix}{meta['name']}"]))).values[0]
+    return value
 
 
-async def _causes(store: Ref[StoreRequest], revision: int) -> list[Step]:
-    steps: list[Step] = await store.ask(Causes(revision))
+async def _fetch_causes(store: Ref[StoreRequest], revision: int) -> list[CauseStep]:
+    steps: list[CauseStep] = await store.ask(GetCauses(revision))
     return steps

@@ -13,8 +13,8 @@ METHODS = ("post", "put", "head", "options")
 RANGES = {"share": (0, 1), "seconds": (0, math.inf), "times": (0, math.inf), "retry_after": (0, math.inf)}
 
 
-def check(fault: Fault) -> None:
-    """Raises ``ValueError`` if an argument of ``fault`` is invalid. The message names the argument."""
+def validate_fault(fault: Fault) -> None:
+    """Check the arguments of ``fault``. Raises ``ValueError``, whose message names the invalid argument."""
     if isinstance(fault, ClockSkew):
         if not math.isfinite(fault.seconds):
             raise ValueError(f"seconds: expected a number, found {fault.seconds}")

@@ -224,15 +224,21 @@ def describe(fault: Fault) -> str:
         case Partition(nodes=nodes):
             return f"partition {', '.join(nodes)}"
         case Drop(share=share):
-            return f"drop {share:.0%} of {_requests(fault)}"
+            return f"drop {share:.0%} of {_describe_affected_requests(fault)}"
         case Late(share=share, seconds=seconds):
-            return f"{share:.0%} of {_requests(fault)} arrive up to {seconds:g} s after they were given up"
+            return (
+                f"{share:.0%} of {_describe_affected_requests(fault)} arrive up "
+                f"to {seconds:g} s after they were given up"
+            )
         case Refuse(code=code):
-            return f"answer {_requests(fault)} with {code}"
+            return f"answer {_describe_affected_requests(fault)} with {code}"
         case TimeOut(seconds=seconds, applied=applied):
-            return f"{_requests(fault)} time out after {seconds:g} s{', but are applied' if applied else ''}"
+            return (
+                f"{_describe_affected_requests(fault)} time out after {seconds:g} "
+                f"s{', but are applied' if applied else ''}"
+            )
         case Outage(seconds=seconds):
-            return f"no API server for {seconds:g} s for {_requests(fault)}"
+            return f"no API server for {seconds:g} s for {_describe_affected_requests(fault)}"
         case Lag(seconds=seconds, kind=kind):
             return f"the caches of {kind} are up to {seconds:g} s late"
         case CutWatches(resource=resource, silent=silent, who=who):
@@ -242,7 +248,7 @@ def describe(fault: Fault) -> str:
         case Ambush(path=path):
             return f"kill {path} when its next write is done"
         case Delay(seconds=seconds):
-            return f"delay {_requests(fault)} by up to {seconds:g} s"
+            return f"delay {_describe_affected_requests(fault)} by up to {seconds:g} s"
         case SlowDisk(seconds=seconds):
             return f"slow disk: up to {seconds:g} s an append"
         case FailPull(image=image):
@@ -255,7 +261,7 @@ def describe(fault: Fault) -> str:
             assert_never(fault)
 
 
-def _requests(fault: Drop | Late | Delay | Refuse | TimeOut | Outage) -> str:
+def _describe_affected_requests(fault: Drop | Late | Delay | Refuse | TimeOut | Outage) -> str:
     """Which requests a fault hits, such as ``the next 3 create requests for pods of *``."""
     count = f"next {fault.times} " if fault.times else ""
     verb = "" if fault.verb == "*" else f"{fault.verb} "

@@ -19,10 +19,10 @@ class Fields(dict[str, Any]):
             raise AttributeError(f"expected a field {name!r}, found {', '.join(self) or 'no field'}") from None
 
 
-def fields(value: Any) -> Any:
+def wrap_as_fields(value: Any) -> Any:
     """A copy of ``value`` in which every dict is a ``Fields``."""
     if isinstance(value, dict):
-        return Fields({name: fields(held) for name, held in value.items()})
+        return Fields({name: wrap_as_fields(child) for name, child in value.items()})
     if isinstance(value, list):
-        return [fields(held) for held in value]
+        return [wrap_as_fields(child) for child in value]
     return value

@@ -5,62 +5,69 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.quantity import Form, Quantity
-from orchestrator.scheduler.requests import amounts, pod_requests
+from orchestrator.apimachinery.quantity import Quantity, QuantityFormat
+from orchestrator.scheduler.requests import parse_amounts, pod_requests
 
-ENDED = ("Succeeded", "Failed")
-COUNTED = ("cpu", "memory")
+TERMINAL_PHASES = ("Succeeded", "Failed")
+COUNTED_RESOURCES = ("cpu", "memory")
 
 
-def why_no_node(pod: Object, nodes: Sequence[Object], pods: Iterable[Object]) -> str:
-    """``no node fits: 1 not ready, 2 too little cpu (asked 500m, free 200m and 100m)``; "" if some node may fit."""
+def explain_unschedulable(pod: Object, nodes: Sequence[Object], pods: Iterable[Object]) -> str:
+    """Explain why no node accepts the pod; "" if some node may fit.
+
+    Example: ``no node fits: 1 not ready, 2 too little cpu (asked 500m, free 200m and 100m)``.
+    """
     if not nodes:
         return "there is no node"
-    used = _used(pods)
-    asked = pod_requests(pod["spec"])
+    used = _sum_requests_by_node(pods)
+    requested = pod_requests(pod["spec"])
     reasons: dict[str, list[str]] = {}
     for node in nodes:
-        reason, free = _reason(pod, node, asked, used.get(node["metadata"]["name"], {}))
+        reason, free = _rejection_reason(pod, node, requested, used.get(node["metadata"]["name"], {}))
         if not reason:
             return ""
         reasons.setdefault(reason, []).append(free)
-    return "no node fits: " + ", ".join(_said(reason, free, asked) for reason, free in sorted(reasons.items()))
+    return "no node fits: " + ", ".join(
+        _format_reason(reason, free, requested) for reason, free in sorted(reasons.items())
+    )
 
 
-def _reason(pod: Object, node: Object, asked: Mapping[str, int], used: Mapping[str, int]) -> tuple[str, str]:
+def _rejection_reason(
+    pod: Object, node: Object, requested: Mapping[str, int], used: Mapping[str, int]
+) -> tuple[str, str]:
     """Why this node does not accept the pod, and the free amount of the resource that is too small."""
     if not _is_ready(node):
         return "not ready", ""
     spec, labels = node.get("spec") or {}, node["metadata"].get("labels") or {}
     if spec.get("unschedulable"):
         return "cordoned", ""
-    wanted = pod["spec"].get("nodeSelector") or {}
-    missing = [f"{name}={value}" for name, value in wanted.items() if labels.get(name) != value]
+    node_selector = pod["spec"].get("nodeSelector") or {}
+    missing = [f"{name}={value}" for name, value in node_selector.items() if labels.get(name) != value]
     if missing:
         return f"without the label {missing[0]}", ""
-    allocatable = amounts((node.get("status") or {}).get("allocatable"))
-    for resource, amount in asked.items():
+    allocatable = parse_amounts((node.get("status") or {}).get("allocatable"))
+    for resource, amount in requested.items():
         free = allocatable.get(resource, 0) - used.get(resource, 0)
         if amount > free:
-            return f"too little {resource}", _text(resource, free)
+            return f"too little {resource}", _format_amount(resource, free)
     if used.get("pods", 0) + 1 > allocatable.get("pods", 110):
         return "full of pods", ""
     return "", ""
 
 
-def _said(reason: str, free: Sequence[str], asked: Mapping[str, int]) -> str:
+def _format_reason(reason: str, free: Sequence[str], requested: Mapping[str, int]) -> str:
     resource = reason.removeprefix("too little ")
     if resource == reason:
         return f"{len(free)} {reason}"
-    left = f"{', '.join(free[:-1])} and {free[-1]}" if len(free) > 1 else free[0]
-    return f"{len(free)} {reason} (asked {_text(resource, asked[resource])}, free {left})"
+    free_text = f"{', '.join(free[:-1])} and {free[-1]}" if len(free) > 1 else free[0]
+    return f"{len(free)} {reason} (asked {_format_amount(resource, requested[resource])}, free {free_text})"
 
 
-def _used(pods: Iterable[Object]) -> dict[str, dict[str, int]]:
+def _sum_requests_by_node(pods: Iterable[Object]) -> dict[str, dict[str, int]]:
     total: dict[str, dict[str, int]] = {}
     for pod in pods:
         name = pod["spec"].get("nodeName")
-        if not name or (pod.get("status") or {}).get("phase") in ENDED:
+        if not name or (pod.get("status") or {}).get("phase") in TERMINAL_PHASES:
             continue
         sums = total.setdefault(name, {})
         for resource, amount in {**pod_requests(pod["spec"]), "pods": 1}.items():
@@ -69,11 +76,11 @@ def _used(pods: Iterable[Object]) -> dict[str, dict[str, int]]:
 
 
 def _is_ready(node: Object) -> bool:
-    held = (node.get("status") or {}).get("conditions") or ()
-    return any(one["type"] == "Ready" and one["status"] == "True" for one in held)
+    conditions = (node.get("status") or {}).get("conditions") or ()
+    return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)
 
 
-def _text(resource: str, amount: int) -> str:
+def _format_amount(resource: str, amount: int) -> str:
     if resource == "cpu":
-        return str(Quantity.of_milli(amount))
-    return str(Quantity.of(amount, Form.BINARY if resource == "memory" else Form.DECIMAL))
+        return str(Quantity.from_milli(amount))
+    return str(Quantity.from_units(amount, QuantityFormat.BINARY if resource == "memory" else QuantityFormat.DECIMAL))

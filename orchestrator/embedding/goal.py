@@ -7,12 +7,12 @@ from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 
-Met = Callable[[Object | None], bool]
+GoalPredicate = Callable[[Object | None], bool]
 Goal = str | Callable[[Any], bool]
 """``"Available"``, ``"Ready=False"``, ``"phase=Running"``, ``"exists"``, ``"deleted"``, or a function of the object."""
 
 
-def met(goal: Goal) -> Met:
+def goal_predicate(goal: Goal) -> GoalPredicate:
     """A function that says whether an object meets ``goal``; it gets None for a missing object."""
     if not isinstance(goal, str):
         return lambda obj: obj is not None and bool(goal(obj))
@@ -23,22 +23,22 @@ def met(goal: Goal) -> Met:
     name, _, wanted = goal.partition("=")
     if name == "phase":
         return lambda obj: obj is not None and (obj.get("status") or {}).get("phase") == wanted
-    return lambda obj: obj is not None and _condition(obj, name, wanted or "True")
+    return lambda obj: obj is not None and _has_current_condition(obj, name, wanted or "True")
 
 
-def _condition(obj: Object, name: str, wanted: str) -> bool:
-    held = condition(obj, name)
-    if held is None or held.get("status") != wanted:
+def _has_current_condition(obj: Object, name: str, wanted: str) -> bool:
+    current = find_condition(obj, name)
+    if current is None or current.get("status") != wanted:
         return False
-    seen = held.get("observedGeneration") or (obj.get("status") or {}).get("observedGeneration")
-    return seen is None or bool(seen >= obj["metadata"].get("generation", 0))
+    observed_generation = current.get("observedGeneration") or (obj.get("status") or {}).get("observedGeneration")
+    return observed_generation is None or bool(observed_generation >= obj["metadata"].get("generation", 0))
 
 
-def condition(obj: Object, name: str) -> Object | None:
+def find_condition(obj: Object, name: str) -> Object | None:
     """The condition of type ``name``, ignoring case."""
-    held = (obj.get("status") or {}).get("conditions") or ()
-    return next((one for one in held if str(one.get("type")).lower() == name.lower()), None)
+    conditions = (obj.get("status") or {}).get("conditions") or ()
+    return next((entry for entry in conditions if str(entry.get("type")).lower() == name.lower()), None)
 
 
-def describe(goal: Goal) -> str:
+def describe_goal(goal: Goal) -> str:
     return goal if isinstance(goal, str) else getattr(goal, "__name__", repr(goal)).replace("<lambda>", "the condition")

@@ -24,14 +24,14 @@ class Guest:
         self.loop = GuestLoop(clock)
         self._ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._task: asyncio.Task[Any] = self.loop.create_task(program)
-        self._task.add_done_callback(self._note_end)
+        self._task.add_done_callback(self._on_task_done)
         self.loop.call_soon_threadsafe(lambda: None)
 
     @property
     def running(self) -> bool:
         return not self._task.done()
 
-    def _note_end(self, _: object) -> None:
+    def _on_task_done(self, _: object) -> None:
         if not self._ended.done():
             self._ended.set_result(None)
 
@@ -41,59 +41,59 @@ class Guest:
             return
         if self._end is not None and self.running:
             self.loop.call_soon_threadsafe(self._end)
-            late = self._clock.call_later(END_SECONDS, self._cancel)
+            cancel_timer = self._clock.call_later(END_SECONDS, self._cancel_task)
             await self._ended
-            late.cancel()
-        self._cancel()
+            cancel_timer.cancel()
+        self._cancel_task()
         await self._ended
-        await self._clean()
+        await self._clean_up_tasks()
         self.loop.release()
         if not self._task.cancelled() and (failure := self._task.exception()) is not None:
             raise failure
 
-    def _cancel(self) -> None:
+    def _cancel_task(self) -> None:
         self.loop.call_soon_threadsafe(self._task.cancel)
 
-    async def _clean(self) -> None:
+    async def _clean_up_tasks(self) -> None:
         """Cancel the tasks that the program has left, and end its asynchronous generators."""
         done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 
-        async def clean() -> None:
-            left = [task for task in asyncio.all_tasks() if task is not asyncio.current_task()]
-            for task in left:
+        async def cancel_remaining_tasks() -> None:
+            remaining = [task for task in asyncio.all_tasks() if task is not asyncio.current_task()]
+            for task in remaining:
                 task.cancel()
-            await asyncio.gather(*left, return_exceptions=True)
+            await asyncio.gather(*remaining, return_exceptions=True)
             await self.loop.shutdown_asyncgens()
 
         cleaning: list[asyncio.Task[None]] = []
 
-        def begin() -> None:
-            cleaning.append(self.loop.create_task(clean()))
+        def start_cleanup() -> None:
+            cleaning.append(self.loop.create_task(cancel_remaining_tasks()))
             cleaning[0].add_done_callback(lambda _: done.set_result(None))
 
-        self.loop.call_soon_threadsafe(begin)
+        self.loop.call_soon_threadsafe(start_cleanup)
         await done
 
 
-class Guests:
+class GuestGroup:
     """The programs that run beside a cluster and end before it."""
 
     def __init__(self) -> None:
-        self._held: list[Guest] = []
+        self._guests: list[Guest] = []
 
     def add(self, guest: Guest) -> None:
-        self._held.append(guest)
+        self._guests.append(guest)
 
     def have(self, port: int) -> bool:
         """Whether one of these programs opened the connection that comes from ``port``."""
-        return any(guest.loop.has(port) for guest in self._held)
+        return any(guest.loop.owns_port(port) for guest in self._guests)
 
     async def stop(self) -> None:
         """End all guests, the newest first. Raises the first exception that one ended with."""
         failures = []
-        while self._held:
+        while self._guests:
             try:
-                await self._held.pop().stop()
+                await self._guests.pop().stop()
             except Exception as failure:
                 failures.append(failure)
         if failures:

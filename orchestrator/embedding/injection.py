@@ -9,8 +9,8 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import NODES
 from orchestrator.embedding import faults
 from orchestrator.embedding.faults import Fault
-from orchestrator.embedding.faulty import FAULTS, FaultyCluster
-from orchestrator.embedding.passing import Passing
+from orchestrator.embedding.faulty import FAULT_ACTOR_PATH, FaultyCluster
+from orchestrator.embedding.passing import TimePassingContext
 from orchestrator.embedding.plan import KillOne, Plan
 
 OUT_OF_SERVICE = {"key": "node.kubernetes.io/out-of-service", "value": "nodeshutdown", "effect": "NoExecute"}
@@ -20,13 +20,13 @@ OUT_OF_SERVICE = {"key": "node.kubernetes.io/out-of-service", "value": "nodeshut
 class Faults:
     """The faults of one cluster. Each method returns when its fault is in effect.
 
-    Faults of requests hit components and clients over HTTPS alike. ``who`` is a shell pattern of users, such as
+    Faults of requests hit both components and HTTPS clients. ``who`` is a shell pattern of users, such as
     ``system:node:*``, or of User-Agents, such as ``kubectl*``; ``verb`` names one or more verbs (``create,patch``);
     ``path`` is a pattern of resources (``pods``) or URL paths (``*/pods/web-*``). A fault ends after ``times`` effects;
     0: it stays until ``heal``. Methods that name a node raise ``NoSuchNode``.
     """
 
-    def __init__(self, cluster: FaultyCluster, passing: Passing) -> None:
+    def __init__(self, cluster: FaultyCluster, passing: TimePassingContext) -> None:
         self._cluster = cluster
         self._passing = passing
         self.off = cluster.off
@@ -50,7 +50,7 @@ class Faults:
         if what in self._cluster.system.cells:
             return await self.do(faults.Kill(what))
         await self.do(faults.PowerOff(what))
-        await self._set_taints(what, lambda taints: [*_in_service(taints), OUT_OF_SERVICE])
+        await self._set_taints(what, lambda taints: [*_without_out_of_service_taint(taints), OUT_OF_SERVICE])
         return True
 
     async def power_off(self, node: str) -> None:
@@ -63,14 +63,14 @@ class Faults:
         If the Node object was deleted, the machine registers a new one.
         """
         await self.do(faults.PowerOn(node))
-        await self._set_taints(node, _in_service)
+        await self._set_taints(node, _without_out_of_service_taint)
 
     async def _set_taints(self, name: str, change: Callable[[Sequence[Object]], Sequence[Object]]) -> None:
         client = self._cluster.client
         try:
             node = await client.get(NODES, name)
-        except StatusError as refusal:
-            if refusal.code == 404:
+        except StatusError as error:
+            if error.code == 404:
                 return
             raise
         before = node.get("spec", {}).get("taints") or []
@@ -147,26 +147,26 @@ class Faults:
         """
         cluster = self._cluster
         clock = cluster.system.clock
-        began = clock.monotonic()
+        start_time = clock.monotonic()
         lines: list[str] = []
 
         async def inject(fault: Fault) -> None:
-            lines.append(f"{clock.monotonic() - began:7.3f} s  {faults.describe(fault)}")
+            lines.append(f"{clock.monotonic() - start_time:7.3f} s  {faults.describe(fault)}")
             await self.do(fault)
 
         with self._passing():
             for step in plan.steps(cluster.node_names()):
-                await clock.sleep(max(began + step.at - clock.monotonic(), 0.0))
+                await clock.sleep(max(start_time + step.at - clock.monotonic(), 0.0))
                 fault = step.fault
-                await inject(faults.Kill(self._actor_at(fault.share)) if isinstance(fault, KillOne) else fault)
+                await inject(faults.Kill(self._pick_actor_path(fault.share)) if isinstance(fault, KillOne) else fault)
             for node in sorted(self.off):
                 await inject(faults.PowerOn(node))
             await inject(faults.Heal())
         return lines
 
-    def _actor_at(self, share: float) -> str:
+    def _pick_actor_path(self, share: float) -> str:
         """The path of a running actor, chosen by ``share`` (0: the first, near 1: the last). Never the injector."""
-        paths = [path for path in self._cluster.system.cells if path and path != FAULTS]
+        paths = [path for path in self._cluster.system.cells if path and path != FAULT_ACTOR_PATH]
         return paths[int(share * len(paths))]
 
     async def heal(self) -> None:
@@ -174,5 +174,5 @@ class Faults:
         await self.do(faults.Heal())
 
 
-def _in_service(taints: Sequence[Object]) -> list[Object]:
-    return [one for one in taints if one["key"] != OUT_OF_SERVICE["key"]]
+def _without_out_of_service_taint(taints: Sequence[Object]) -> list[Object]:
+    return [taint for taint in taints if taint["key"] != OUT_OF_SERVICE["key"]]

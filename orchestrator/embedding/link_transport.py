@@ -10,17 +10,17 @@ from orchestrator.client.protocol import ClientRequest, Request, Response
 from orchestrator.client.reflector import SILENCE_SECONDS
 from orchestrator.client.transport import Subscription
 from orchestrator.embedding.faults import Refuse, TimeOut
-from orchestrator.embedding.links import Links
-from orchestrator.embedding.standing import Call, is_applied, refusal
+from orchestrator.embedding.links import SimulatedLinks
+from orchestrator.embedding.standing import ClientCall, error_for_fault, is_applied
 from orchestrator.store.protocol import Refusal, WatchEnded, WatchFrame
 
-GONE = 410
+HTTP_GONE = 410
 
 
 class LinkTransport:
     """Sends the requests of ``user`` through ``inner`` and over its link."""
 
-    def __init__(self, inner: MailboxTransport, links: Links, user: str) -> None:
+    def __init__(self, inner: MailboxTransport, links: SimulatedLinks, user: str) -> None:
         self._inner = inner
         self._links = links
         self._user = user
@@ -34,54 +34,58 @@ class LinkTransport:
         return not self._links.reports_silence
 
     async def request(self, request: Request) -> Response:
-        call = Call(self._user, (request,))
-        await self._links.go(call)
-        return await self._links.perform(call, lambda: self._inner.request(request))
+        call = ClientCall(self._user, (request,))
+        await self._links.apply_request_faults(call)
+        return await self._links.call_with_faults(call, lambda: self._inner.request(request))
 
     async def batch(self, requests: list[Request]) -> list[Response]:
-        links, call = self._links, Call(self._user, requests)
-        await links.go(call)
+        links, call = self._links, ClientCall(self._user, requests)
+        await links.apply_request_faults(call)
         if links.faults:
-            verdicts = [links.verdict(Call(self._user, (one,))) for one in requests]
+            verdicts = [links.take_rejection(ClientCall(self._user, (request,))) for request in requests]
             if any(verdicts):
-                return await self._partly(requests, verdicts)
-            await links.give_up(call, lambda: self._inner.batch(requests))
+                return await self._send_partial_batch(requests, verdicts)
+            await links.maybe_defer_write(call, lambda: self._inner.batch(requests))
         responses = await self._inner.batch(requests)
-        await links.ambush(self._user)
-        await links.back(call)
+        await links.kill_writer_if_armed(self._user)
+        await links.apply_response_faults(call)
         return responses
 
-    async def _partly(self, requests: list[Request], verdicts: list[Refuse | TimeOut | None]) -> list[Response]:
+    async def _send_partial_batch(
+        self, requests: list[Request], verdicts: list[Refuse | TimeOut | None]
+    ) -> list[Response]:
         """The responses to a batch in which injected faults refuse or time out some of the requests."""
-        sent = [one for one, verdict in zip(requests, verdicts, strict=True) if is_applied(verdict)]
+        sent = [request for request, verdict in zip(requests, verdicts, strict=True) if is_applied(verdict)]
         arrived = iter(await self._inner.batch(sent) if sent else ())
-        answers = [next(arrived) if is_applied(verdict) else None for verdict in verdicts]
-        await self._links.clock.sleep(max(one.seconds if isinstance(one, TimeOut) else 0.0 for one in verdicts))
+        responses = [next(arrived) if is_applied(verdict) else None for verdict in verdicts]
+        await self._links.clock.sleep(
+            max(verdict.seconds if isinstance(verdict, TimeOut) else 0.0 for verdict in verdicts)
+        )
         return [
-            answer if answer is not None and verdict is None else _refused(verdict)
-            for answer, verdict in zip(answers, verdicts, strict=True)
+            response if response is not None and verdict is None else _fault_response(verdict)
+            for response, verdict in zip(responses, verdicts, strict=True)
         ]
 
     async def watch(self, request: Request, subscriber: Ref[WatchFrame], tag: str) -> Subscription:
-        call = Call(self._user, (request,))
-        await self._links.go(call)
-        await self._links.judge(call)
+        call = ClientCall(self._user, (request,))
+        await self._links.apply_request_faults(call)
+        await self._links.raise_if_rejected(call)
         try:
             inner = await self._inner.watch(request, subscriber, tag)
-        except StatusError as refused:
-            self._links.counts["history lost"] += refused.code == GONE
+        except StatusError as error:
+            self._links.counts["history lost"] += error.code == HTTP_GONE
             raise
         subscription = LinkSubscription(inner, self._links, call, subscriber, tag)
-        self._links.opened(subscription)
+        self._links.register_watch(subscription)
         return subscription
 
     async def close(self) -> None:
         await self._inner.close()
 
 
-def _refused(verdict: Refuse | TimeOut | None) -> Response:
+def _fault_response(verdict: Refuse | TimeOut | None) -> Response:
     assert verdict is not None, "only a fault answers in place of the server"
-    error = refusal(verdict)
+    error = error_for_fault(verdict)
     return Response(error.code, body=encode_part(error.status))
 
 
@@ -89,7 +93,7 @@ class LinkSubscription:
     """A watch over a link. After a cut it stays silent for good, like a connection whose peer has disappeared."""
 
     def __init__(
-        self, inner: MailboxSubscription, links: Links, call: Call, subscriber: Ref[WatchFrame], tag: str
+        self, inner: MailboxSubscription, links: SimulatedLinks, call: ClientCall, subscriber: Ref[WatchFrame], tag: str
     ) -> None:
         self._inner = inner
         self._links = links
@@ -116,5 +120,5 @@ class LinkSubscription:
         self._subscriber.tell_nowait(WatchEnded(self.watch, self._tag, Refusal.STOPPED, "the watch was cut"))
 
     async def close(self) -> None:
-        self._links.closed(self)
+        self._links.unregister_watch(self)
         await self._inner.close()

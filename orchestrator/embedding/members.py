@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from orchestrator.composition.membership import Peering
+from orchestrator.composition.membership import PeerTransportConfig
 from orchestrator.embedding.disk import SimulatedDisk
 
 
 @dataclass(frozen=True)
-class Seat:
-    """The number of this ``member`` (0: it is alone) and the addresses of all ``members``, which connect by
-    ``peering``.
+class Membership:
+    """The place of an embedded cluster in a replicated control plane.
 
-    ``disk`` has the log of an earlier run, which this one continues.
+    ``member`` is its number (0: it is alone). ``members`` has the addresses of all members, which connect by
+    ``peering``. ``disk`` has the log of an earlier run, which this run continues.
     """
 
     member: int = 0
     members: Mapping[int, str] = field(default_factory=dict)
-    peering: Peering | None = None
+    peering: PeerTransportConfig | None = None
     disk: SimulatedDisk | None = None

@@ -20,7 +20,7 @@ MAX_READS = 1024
 
 
 @dataclass(slots=True)
-class Reads:
+class ConnectionReads:
     """What one connection has read since its last write."""
 
     latest: dict[str, float] = field(default_factory=dict)
@@ -28,36 +28,36 @@ class Reads:
     polls_until: float = 0.0
 
 
-class Pace:
+class TimePacer:
     """Tracks whether clients wait. ``now`` is always real, monotonic time."""
 
     def __init__(self) -> None:
-        self.held = False
+        self.is_paused = False
         """Whether no request has come since the last ``advance``: the test sees the time that it set."""
-        self._reads: dict[Hashable, Reads] = {}
+        self._reads: dict[Hashable, ConnectionReads] = {}
         self._waited = 0.0
 
-    def begin(self, connection: Hashable, read: str, now: float) -> bool:
-        """Note a request; ``read`` is its URL if it is a read, else "". Returns whether it continues a poll."""
-        self.held = False
-        if not read:
+    def record_request(self, connection: Hashable, read_url: str, now: float) -> bool:
+        """Note a request; ``read_url`` is its URL if it is a read, else "". Returns whether it continues a poll."""
+        self.is_paused = False
+        if not read_url:
             self._reads.pop(connection, None)
             return False
-        reads = self._reads.setdefault(connection, Reads())
+        reads = self._reads.setdefault(connection, ConnectionReads())
         if len(reads.latest) >= MAX_READS:
             reads.latest.clear()
-        polled, before = now < reads.polls_until, reads.latest.get(read)
-        reads.latest[read] = now
-        reads.polls_until = 0.0 if before is None else now + 2 * (now - before) + LATE_SECONDS
-        return polled and before is not None
+        was_polling, previous_read = now < reads.polls_until, reads.latest.get(read_url)
+        reads.latest[read_url] = now
+        reads.polls_until = 0.0 if previous_read is None else now + 2 * (now - previous_read) + LATE_SECONDS
+        return was_polling and previous_read is not None
 
-    def switched(self, *, hold: bool) -> None:
-        """The test has injected a fault or, with ``hold``, advanced time. Earlier waits must not carry past that."""
-        self.held |= hold
+    def reset_waits(self, *, pause: bool) -> None:
+        """The test has injected a fault or, with ``pause``, advanced time. Earlier waits must not carry past that."""
+        self.is_paused |= pause
         self._reads.clear()
         self._waited = 0.0
 
-    def waits(self, connections: Collection[Hashable], now: float, *, in_flight: int = 0) -> bool:
+    def is_client_waiting(self, connections: Collection[Hashable], now: float, *, in_flight: int = 0) -> bool:
         """Whether a client waits. ``connections`` are those that are open, ``in_flight`` counts open requests."""
         for closed in self._reads.keys() - set(connections):
             del self._reads[closed]

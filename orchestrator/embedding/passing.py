@@ -1,4 +1,5 @@
-"""A client transport that lets virtual time advance during a request, whose answer may wait for an actor's restart."""
+"""A client transport that lets virtual time advance during a request, whose response may wait for an actor's
+restart."""
 
 from __future__ import annotations
 
@@ -11,14 +12,14 @@ from orchestrator.client.transport import Subscription, Transport
 from orchestrator.store.protocol import WatchFrame
 
 
-class Passing(Protocol):
+class TimePassingContext(Protocol):
     def __call__(self) -> AbstractContextManager[None]: ...
 
 
-class PassingTransport:
+class TimeAdvancingTransport:
     """Sends requests through ``inner`` and lets virtual time advance until they are answered."""
 
-    def __init__(self, inner: Transport, passing: Passing) -> None:
+    def __init__(self, inner: Transport, passing: TimePassingContext) -> None:
         self._inner = inner
         self._passing = passing
 

@@ -5,39 +5,39 @@ from __future__ import annotations
 import asyncio
 import time
 
-from orchestrator.embedding.served_door import ServedDoor
+from orchestrator.embedding.served_door import EmbeddedServer
 
 REACTION_SECONDS = 5.0
 """Real time that a ``wait`` continues after its virtual timeout while a connected client makes no request."""
-LOOK_SECONDS = 0.05
+POLL_SECONDS = 0.05
 
 
-class Patience:
+class WaitExtension:
     """Decides how long one ``wait`` continues in real time: at most ``timeout`` seconds after it began."""
 
-    def __init__(self, door: ServedDoor | None, timeout: float) -> None:
-        self._door = door
-        self._began = time.monotonic()
+    def __init__(self, server: EmbeddedServer | None, timeout: float) -> None:
+        self._server = server
+        self._start_time = time.monotonic()
         self._timeout = timeout
-        self._heard = self._began
-        self._requests = door.requests if door else 0
+        self._last_request_time = self._start_time
+        self._requests = server.requests if server else 0
 
-    async def lasts(self) -> bool:
+    async def wait_for_clients(self) -> bool:
         """Wait briefly in real time while virtual time stands still. Returns whether a client may still react."""
         now = time.monotonic()
-        if self._door is None or not self._door.clients:
+        if self._server is None or not self._server.clients:
             return False
-        if now > self._began + self._timeout or now > self._heard + REACTION_SECONDS:
+        if now > self._start_time + self._timeout or now > self._last_request_time + REACTION_SECONDS:
             return False
-        self._door.rest(2 * LOOK_SECONDS)
-        await asyncio.sleep(LOOK_SECONDS)
+        self._server.rest(2 * POLL_SECONDS)
+        await asyncio.sleep(POLL_SECONDS)
         return True
 
-    def renewed(self) -> bool:
+    def has_new_requests(self) -> bool:
         """Whether a client made a request since the last call. Its effects may need more virtual time."""
-        assert self._door is not None, "only a served cluster has clients"
-        before, self._requests = self._requests, self._door.requests
-        if self._requests == before:
+        assert self._server is not None, "only a served cluster has clients"
+        previous_count, self._requests = self._requests, self._server.requests
+        if self._requests == previous_count:
             return False
-        self._heard = time.monotonic()
+        self._last_request_time = time.monotonic()
         return True

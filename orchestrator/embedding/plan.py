@@ -27,14 +27,14 @@ class KillOne(msgspec.Struct, frozen=True):
     share: float
 
 
-class Step(msgspec.Struct, frozen=True):
-    """``at`` is in seconds since the start of the plan."""
+class FaultStep(msgspec.Struct, frozen=True):
+    """One fault of a plan. ``at`` is its time in seconds since the start of the plan."""
 
     at: float
     fault: Fault | KillOne
 
 
-WHO = ("*", "system:node:*", "system:serviceaccount:*", "system:kube-scheduler")
+USER_PATTERNS = ("*", "system:node:*", "system:serviceaccount:*", "system:kube-scheduler")
 IMAGES = "*"
 Draw = Callable[[random.Random, Sequence[str]], Fault | KillOne]
 
@@ -45,8 +45,8 @@ DRAWS: dict[str, Draw] = {
     "partition": lambda source, nodes: Partition(
         tuple(source.sample(nodes, source.randint(1, max(1, len(nodes) // 2))))
     ),
-    "drop": lambda source, nodes: Drop(round(source.uniform(0.0, 0.4), 3), source.choice(WHO)),
-    "delay": lambda source, nodes: Delay(round(source.uniform(0.0, 3.0), 3), source.choice(WHO)),
+    "drop": lambda source, nodes: Drop(round(source.uniform(0.0, 0.4), 3), source.choice(USER_PATTERNS)),
+    "delay": lambda source, nodes: Delay(round(source.uniform(0.0, 3.0), 3), source.choice(USER_PATTERNS)),
     "slow_disk": lambda source, nodes: SlowDisk(round(source.uniform(0.0, 1.0), 3)),
     "fail_pull": lambda source, nodes: FailPull(IMAGES, "manifest unknown"),
     "clock_skew": lambda source, nodes: ClockSkew(source.choice(nodes), round(source.uniform(-600.0, 600.0), 1)),
@@ -56,7 +56,8 @@ DRAWS: dict[str, Draw] = {
 
 
 class Plan(msgspec.Struct, frozen=True):
-    """``count`` faults of ``kinds`` (names of ``DRAWS``) within ``seconds``, drawn from ``seed``.
+    """A random schedule of faults: ``count`` faults of ``kinds`` (names of ``DRAWS``) within ``seconds``, drawn from
+    ``seed``.
 
     Equal plans give equal steps for the same nodes, in any process.
     """
@@ -66,11 +67,11 @@ class Plan(msgspec.Struct, frozen=True):
     seconds: float = 60.0
     count: int = 10
 
-    def steps(self, nodes: Sequence[str]) -> list[Step]:
+    def steps(self, nodes: Sequence[str]) -> list[FaultStep]:
         """The steps in order of time. Raises ``ValueError`` for an unknown kind."""
         unknown = [kind for kind in self.kinds if kind not in DRAWS]
         if unknown or not self.kinds:
             raise ValueError(f"expected faults of {', '.join(DRAWS)}, found {', '.join(unknown) or 'none'}")
         source = random.Random(f"faults/{self.seed}")
-        moments = sorted(round(source.uniform(0.0, self.seconds), 3) for _ in range(self.count))
-        return [Step(at, DRAWS[source.choice(self.kinds)](source, nodes)) for at in moments]
+        times = sorted(round(source.uniform(0.0, self.seconds), 3) for _ in range(self.count))
+        return [FaultStep(at, DRAWS[source.choice(self.kinds)](source, nodes)) for at in times]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from functools import cache
 
-from orchestrator.api.schema import schema
+from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import Kind
 
@@ -22,60 +22,67 @@ class UnknownKind(LookupError):
 
 
 @cache
-def words() -> dict[str, Kind]:
+def builtin_kinds_by_name() -> dict[str, Kind]:
     """The built-in kinds by each of their names. The first kind in the schema gets a name that several share."""
-    found: dict[str, Kind] = {}
-    for one in schema().resources:
-        kind = Kind(one.group, one.version, one.plural, one.kind, one.namespaced)
-        for word in (one.plural, one.singular, one.kind.lower(), *one.short_names):
-            found.setdefault(word, kind)
-            found.setdefault(f"{word}.{one.group}", kind)
-    return found
+    kinds: dict[str, Kind] = {}
+    for resource in load_schema().resources:
+        kind = Kind(resource.group, resource.version, resource.plural, resource.kind, resource.namespaced)
+        for name in (resource.plural, resource.singular, resource.kind.lower(), *resource.short_names):
+            kinds.setdefault(name, kind)
+            kinds.setdefault(f"{name}.{resource.group}", kind)
+    return kinds
 
 
 @cache
-def _kinds() -> dict[tuple[str, str], Kind]:
+def _kinds_by_type() -> dict[tuple[str, str], Kind]:
     return {
-        (one.api_version, one.kind): Kind(one.group, one.version, one.plural, one.kind, one.namespaced)
-        for one in schema().resources
+        (resource.api_version, resource.kind): Kind(
+            resource.group, resource.version, resource.plural, resource.kind, resource.namespaced
+        )
+        for resource in load_schema().resources
     }
 
 
-def built_in(word: str) -> Kind | None:
-    return words().get(word.lower())
+def find_builtin_kind(name: str) -> Kind | None:
+    return builtin_kinds_by_name().get(name.lower())
 
 
 def kind_of_object(obj: Object) -> Kind | None:
     """The built-in kind of ``apiVersion`` and ``kind``."""
-    return _kinds().get((str(obj.get("apiVersion")), str(obj.get("kind"))))
+    return _kinds_by_type().get((str(obj.get("apiVersion")), str(obj.get("kind"))))
 
 
-def custom(definitions: Iterable[Object]) -> dict[str, Kind]:
+def custom_kinds_by_name(definitions: Iterable[Object]) -> dict[str, Kind]:
     """The kinds of CustomResourceDefinitions by each of their names, in the version that is stored, if it is served."""
-    found: dict[str, Kind] = {}
-    for spec in (held["spec"] for held in definitions):
+    kinds: dict[str, Kind] = {}
+    for spec in (definition["spec"] for definition in definitions):
         names, group = spec["names"], spec["group"]
-        version = max(spec["versions"], key=lambda one: (one.get("served", False), one.get("storage", False)))
+        version = max(
+            spec["versions"], key=lambda candidate: (candidate.get("served", False), candidate.get("storage", False))
+        )
         kind = Kind(group, version["name"], names["plural"], names["kind"], spec.get("scope") == "Namespaced")
-        known = (names["plural"], names.get("singular"), names["kind"].lower(), *(names.get("shortNames") or ()))
-        for word in known:
-            if word:
-                found.setdefault(word, kind)
-                found.setdefault(f"{word}.{group}", kind)
-    return found
+        aliases = (names["plural"], names.get("singular"), names["kind"].lower(), *(names.get("shortNames") or ()))
+        for name in aliases:
+            if name:
+                kinds.setdefault(name, kind)
+                kinds.setdefault(f"{name}.{group}", kind)
+    return kinds
 
 
 @cache
-def _singulars() -> dict[str, str]:
-    return {f"{one.group or 'core'}/{one.plural}": one.singular or one.kind.lower() for one in schema().resources}
+def _singular_names() -> dict[str, str]:
+    return {
+        f"{resource.group or 'core'}/{resource.plural}": resource.singular or resource.kind.lower()
+        for resource in load_schema().resources
+    }
 
 
 def title_of_key(key: str) -> str:
     """Turns a key of the store, ``apps/deployments/default/web``, into ``deployment/web``."""
     group, plural, rest = key.split("/", 2)
-    return f"{_singulars().get(f'{group}/{plural}', plural)}/{rest.rpartition('/')[2]}"
+    return f"{_singular_names().get(f'{group}/{plural}', plural)}/{rest.rpartition('/')[2]}"
 
 
-def title(kind: Kind, name: str) -> str:
-    """Such as ``deployment/web``."""
+def object_title(kind: Kind, name: str) -> str:
+    """The name of an object as kubectl writes it, such as ``deployment/web``."""
     return f"{kind.kind.lower() or kind.resource}/{name}"

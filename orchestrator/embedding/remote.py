@@ -7,7 +7,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any
 
 
-class Remote:
+class CrossLoopProxy:
     """A proxy for ``target`` that passes the coroutines of its async methods to ``run``."""
 
     def __init__(self, target: Any, run: Callable[[Coroutine[Any, Any, Any]], Any]) -> None:
@@ -15,7 +15,7 @@ class Remote:
         self._run = run
 
     def __getattr__(self, name: str) -> Any:
-        found = getattr(self._target, name)
-        if not asyncio.iscoroutinefunction(found):
-            return found
-        return lambda *args, **options: self._run(found(*args, **options))
+        attribute = getattr(self._target, name)
+        if not asyncio.iscoroutinefunction(attribute):
+            return attribute
+        return lambda *args, **options: self._run(attribute(*args, **options))

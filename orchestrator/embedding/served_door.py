@@ -17,43 +17,43 @@ from actors import Actor, Clock, LoopClock
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.apiserver.http.door import HttpDoor, read_body
-from orchestrator.apiserver.http.paths import resource_path
-from orchestrator.apiserver.http.query import boolean
+from orchestrator.apiserver.http.door import HttpServer, read_body
+from orchestrator.apiserver.http.paths import parse_resource_path
+from orchestrator.apiserver.http.query import parse_boolean
 from orchestrator.apiserver.http.routing import Access, Exchange, Handler, Middleware, Route
 from orchestrator.apiserver.http.verbs import METHODS
-from orchestrator.apiserver.http.watch_stream import SENT_AS_EVENT, refused_watch
+from orchestrator.apiserver.http.watch_stream import SENT_AS_EVENT, send_watch_error
 from orchestrator.apiserver.http.watching import WatchSink
 from orchestrator.client.errors import TransportError
 from orchestrator.client.protocol import ApiRequest, Identity, Request, Response, Target, Verb
-from orchestrator.embedding.asked import AskedLog
+from orchestrator.embedding.asked import RequestLog
 from orchestrator.embedding.clock import VirtualClock
 from orchestrator.embedding.delayed_watcher import DelayedWatcher
 from orchestrator.embedding.faults import Outage
-from orchestrator.embedding.guest import Guests
-from orchestrator.embedding.links import Links
-from orchestrator.embedding.pace import Pace
-from orchestrator.embedding.standing import Call
+from orchestrator.embedding.guest import GuestGroup
+from orchestrator.embedding.links import SimulatedLinks
+from orchestrator.embedding.pace import TimePacer
+from orchestrator.embedding.standing import ClientCall
 from orchestrator.store.protocol import Changes
 
-ADVANCE = "/podium/v1/advance"
-STREAMS = ("log", "exec", "attach", "portforward", "proxy")
+ADVANCE_PATH = "/podium/v1/advance"
+STREAMING_SUBRESOURCES = ("log", "exec", "attach", "portforward", "proxy")
 """Streaming subresources, whose requests do not go through ``ask``."""
-DECODED: ContextVar[Request | None] = ContextVar("decoded", default=None)
+DECODED_REQUEST: ContextVar[Request | None] = ContextVar("decoded", default=None)
 """The decoded form of the request that the current task answers."""
-OF_GUEST: ContextVar[bool] = ContextVar("of_guest", default=False)
+IS_GUEST_REQUEST: ContextVar[bool] = ContextVar("of_guest", default=False)
 """Whether the client of the current request runs on the cluster's clock."""
-TORN_ANSWER = b"HTTP/1.1"
+TORN_RESPONSE = b"HTTP/1.1"
 """What a client gets in an outage before its connection breaks. The port cannot refuse connections, because it takes
 ``heal`` too; and if a connection breaks before the first byte, client-go hides the outage by ten seconds of retries."""
 REQUEST_SECONDS = 1.0
 """Virtual time stands still for this long while a request is performed. A longer request may itself wait for virtual
 time to pass."""
 REACTION_SECONDS = 0.15
-"""Virtual time stands still for this long after a client got an answer or an event: kopf collects events for 0.1 s."""
+"""Virtual time stands still for this long after a client got a response or an event: kopf collects events for 0.1 s."""
 
 
-class Routes(Protocol):
+class ControlRoutes(Protocol):
     """Answers requests to ``paths``, which no fault hits."""
 
     @property
@@ -61,13 +61,13 @@ class Routes(Protocol):
 
     def state(self) -> Object: ...
 
-    async def turn(self, path: str, body: bytes) -> Object: ...
+    async def handle_post(self, path: str, body: bytes) -> Object: ...
 
 
 class HttpWatch:
     """An open watch of a client. ``serving`` is the task that writes its events."""
 
-    def __init__(self, call: Call, request: web.BaseRequest, serving: asyncio.Task[web.StreamResponse]) -> None:
+    def __init__(self, call: ClientCall, request: web.BaseRequest, serving: asyncio.Task[web.StreamResponse]) -> None:
         self.call = call
         self._request = request
         self._serving = serving
@@ -78,23 +78,23 @@ class HttpWatch:
         self._serving.cancel()
 
     def end(self) -> None:
-        _break(self._request)
+        _abort_connection(self._request)
 
 
 class EventSink(DelayedWatcher):
-    """Receives the events of a watch. ``notice`` is called for each frame that reaches the client."""
+    """Receives the events of a watch. ``on_events`` is called for each frame that reaches the client."""
 
-    def __init__(self, inner: Actor, lag: Callable[[], float], notice: Callable[[], None]) -> None:
+    def __init__(self, inner: Actor, lag: Callable[[], float], on_events: Callable[[], None]) -> None:
         super().__init__(inner, lag, lambda: False)
-        self._notice = notice
+        self._on_events = on_events
 
     async def receive(self, message: object) -> Any:
         if isinstance(message, Changes) and message.events:
-            self._notice()
+            self._on_events()
         return await super().receive(message)
 
 
-class ServedDoor(HttpDoor):
+class EmbeddedServer(HttpServer):
     """The HTTPS server of an embedded cluster. Requests wait until ``usable`` is set, as on a slow server.
 
     ``listener`` accepts connections before the start and during restarts.
@@ -102,38 +102,38 @@ class ServedDoor(HttpDoor):
 
     def __init__(
         self,
-        links: Links,
+        links: SimulatedLinks,
         usable: asyncio.Event,
         listener: socket.socket | None,
-        asked: AskedLog,
-        began: float,
+        request_log: RequestLog,
+        start_time: float,
         *args: Any,
         **options: Any,
     ) -> None:
         super().__init__(*args, listener=listener, **options)
         self._links = links
         self._usable = usable
-        self.switches: Routes | None = None
+        self.switches: ControlRoutes | None = None
         """The handler of the routes that control time and faults; None if they are not served."""
         self.requests = 0
         """How many requests clients have made."""
-        self.guests = Guests()
+        self.guests = GuestGroup()
         """The client programs that run on the cluster's clock."""
-        self.pace: Pace | None = None
-        """Is told of each request, if clients set the pace of virtual time."""
+        self.pace: TimePacer | None = None
+        """Records each request, if clients set the pace of virtual time."""
         self._in_flight = 0
-        self.asked = asked
-        self._began = began
+        self.asked = request_log
+        self._start_time = start_time
 
     @property
     def clients(self) -> int:
         """The number of open connections of clients that do not follow the cluster's virtual time."""
-        return sum(not self._is_guest(held.transport) for held in self._server.connections)
+        return sum(not self._is_guest(connection.transport) for connection in self._server.connections)
 
     def is_awaited(self) -> bool:
         """Whether a client waits for the cluster, as ``pace`` sees it."""
         pace, now = self.pace, time.monotonic()
-        return pace is not None and pace.waits(self._server.connections, now, in_flight=self._in_flight)
+        return pace is not None and pace.is_client_waiting(self._server.connections, now, in_flight=self._in_flight)
 
     def _is_guest(self, transport: asyncio.BaseTransport | None) -> bool:
         peer = transport.get_extra_info("peername") if transport is not None else None
@@ -141,7 +141,7 @@ class ServedDoor(HttpDoor):
 
     def rest(self, seconds: float) -> None:
         """Let virtual time wait for the client of the current request, if it runs in real time."""
-        if not OF_GUEST.get() and isinstance(self._links.clock, VirtualClock):
+        if not IS_GUEST_REQUEST.get() and isinstance(self._links.clock, VirtualClock):
             self._links.clock.rest(seconds)
 
     def list_routes(self) -> list[Route]:
@@ -164,118 +164,122 @@ class ServedDoor(HttpDoor):
         if self.switches is not None and request.path in self.switches.paths:  # these routes may advance virtual time
             return await call_next(exchange)
         read = request.path_qs if request.method == "GET" else ""
-        polls = self.pace is not None and self.pace.begin(request.protocol, read, time.monotonic())
+        polls = self.pace is not None and self.pace.record_request(request.protocol, read, time.monotonic())
         self._in_flight += 1
         try:
-            # With a rest after each answer, a client that polls quickly would keep time from ever jumping.
-            return await self._serve_client(call_next, exchange, rests=not polls)
+            # With a rest after each response, a client that polls quickly would keep time from ever jumping.
+            return await self._serve_client(call_next, exchange, pause_time=not polls)
         finally:
             self._in_flight -= 1
 
-    async def _serve_client(self, call_next: Handler, exchange: Exchange, *, rests: bool) -> web.StreamResponse:
+    async def _serve_client(self, call_next: Handler, exchange: Exchange, *, pause_time: bool) -> web.StreamResponse:
         request = exchange.request
         self.requests += 1
         guest = self._is_guest(request.transport)
-        OF_GUEST.set(guest)
-        if rests:
+        IS_GUEST_REQUEST.set(guest)
+        if pause_time:
             self.rest(REQUEST_SECONDS)
-        call = call_of(request, exchange.user, None if guest else LoopClock())
-        DECODED.set(None)
-        at, code = self.context.clock.monotonic() - self._began, 0
+        call = describe_call(request, exchange.user, None if guest else LoopClock())
+        DECODED_REQUEST.set(None)
+        at, code = self.context.clock.monotonic() - self._start_time, 0
         try:
-            made = await self._through(call, call_next, exchange)
-            code = made.status
-            return made
-        except StatusError as refused:
-            code = refused.code
+            response = await self._serve_with_faults(call, call_next, exchange)
+            code = response.status
+            return response
+        except StatusError as error:
+            code = error.code
             raise
         finally:
-            if rests:
+            if pause_time:
                 self.rest(REACTION_SECONDS)
             if call.requests[0].verb != Verb.WATCH or code >= 400:
-                self.asked.add(at, call, code, DECODED.get())
+                self.asked.add(at, call, code, DECODED_REQUEST.get())
 
-    async def _through(self, call: Call, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
+    async def _serve_with_faults(self, call: ClientCall, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
         """Answer a request with the faults that are in force."""
         request = exchange.request
-        watches = call.requests[0].verb == Verb.WATCH
+        is_watch = call.requests[0].verb == Verb.WATCH
         try:
-            await self._links.go(call)
-            if watches:
-                await self._links.judge(call)
-                return await self._watch(call, call_next, exchange)
-            if call.requests[0].target.subresource in STREAMS:
-                await self._links.judge(call)
+            await self._links.apply_request_faults(call)
+            if is_watch:
+                await self._links.raise_if_rejected(call)
+                return await self._serve_cuttable_watch(call, call_next, exchange)
+            if call.requests[0].target.subresource in STREAMING_SUBRESOURCES:
+                await self._links.raise_if_rejected(call)
             if call.url:  # The request is not for a resource, so it never reaches ``ask``.
-                return await self._links.perform(call, lambda: call_next(exchange))
+                return await self._links.call_with_faults(call, lambda: call_next(exchange))
             return await call_next(exchange)
         except TransportError as lost:
-            if request.transport is not None and self._links.faults.of(Outage, call):
-                request.transport.write(TORN_ANSWER)
-            _break(request)
+            if request.transport is not None and self._links.faults.find_matching(Outage, call):
+                request.transport.write(TORN_RESPONSE)
+            _abort_connection(request)
             raise ConnectionResetError(str(lost)) from lost
-        except StatusError as refused:
-            if watches and refused.code in SENT_AS_EVENT:
-                return await refused_watch(request, self._view(request), refused.status, self._audit_id())
+        except StatusError as error:
+            if is_watch and error.code in SENT_AS_EVENT:
+                return await send_watch_error(
+                    request, self._negotiate_format(request), error.status, self._generate_audit_id()
+                )
             raise
 
-    async def _serve_control_request(self, controls: Routes, exchange: Exchange) -> web.StreamResponse:
+    async def _serve_control_request(self, controls: ControlRoutes, exchange: Exchange) -> web.StreamResponse:
         """Report the state of time and faults (GET), or change that state (POST)."""
         request = exchange.request
         if request.method == "GET":
             return web.json_response(controls.state())
-        answer = await controls.turn(request.path, await read_body(request))
+        answer = await controls.handle_post(request.path, await read_body(request))
         if self.pace is not None:
-            self.pace.switched(hold=request.path == ADVANCE)
+            self.pace.reset_waits(pause=request.path == ADVANCE_PATH)
         return web.json_response(answer)
 
     async def ask(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
-        DECODED.set(call.request)
-        clock = None if OF_GUEST.get() else LoopClock()
-        return await self._links.perform(
-            call_of(request, call.identity, clock),
-            lambda: super(ServedDoor, self).ask(request, call, seconds),
+        DECODED_REQUEST.set(call.request)
+        clock = None if IS_GUEST_REQUEST.get() else LoopClock()
+        return await self._links.call_with_faults(
+            describe_call(request, call.identity, clock),
+            lambda: super(EmbeddedServer, self).ask(request, call, seconds),
         )
 
     def sink(self, resource: Resource) -> Callable[[asyncio.Queue[Any]], Actor]:
         links, kind = self._links, resource.plural
-        noticed = (lambda: None) if OF_GUEST.get() else (lambda: self.rest(REACTION_SECONDS))
-        return lambda frames: EventSink(WatchSink(frames), lambda: links.lag(kind), noticed)
+        on_events = (lambda: None) if IS_GUEST_REQUEST.get() else (lambda: self.rest(REACTION_SECONDS))
+        return lambda frames: EventSink(WatchSink(frames), lambda: links.draw_watch_lag(kind), on_events)
 
-    async def _watch(self, call: Call, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
+    async def _serve_cuttable_watch(
+        self, call: ClientCall, call_next: Handler, exchange: Exchange
+    ) -> web.StreamResponse:
         """Serve a watch in a task of its own: once that is cancelled, the connection stays open and silent."""
         self.rest(REACTION_SECONDS)
         serving = asyncio.create_task(call_next(exchange), name=f"watch of {call.user}")
         watch = HttpWatch(call, exchange.request, serving)
-        self._links.opened(watch)
-        self.asked.add(self.context.clock.monotonic() - self._began, call, 200, None)
+        self._links.register_watch(watch)
+        self.asked.add(self.context.clock.monotonic() - self._start_time, call, 200, None)
         try:
             return await serving
         except asyncio.CancelledError:
             if watch.is_silent:
-                with self._streams.held():
+                with self._streams.track():
                     # Keep the connection open until the client disconnects or the cluster stops.
                     await asyncio.Event().wait()
             raise
         finally:
-            self._links.closed(watch)
+            self._links.unregister_watch(watch)
 
 
-def call_of(request: web.BaseRequest, who: Identity, clock: Clock | None) -> Call:
+def describe_call(request: web.BaseRequest, identity: Identity, clock: Clock | None) -> ClientCall:
     """The call that ``request`` makes. ``clock`` is the one that its client uses; None: the cluster's."""
     text = unquote(request.path)
-    path = resource_path(text)
+    path = parse_resource_path(text)
     verbs = METHODS.get(request.method, (Verb.GET, Verb.GET))
     agent = request.headers.get("User-Agent", "")
     if path is None:
-        return Call(who.user, (Request(verbs[1], Target("", "", "")),), agent, text, clock)
+        return ClientCall(identity.user, (Request(verbs[1], Target("", "", "")),), agent, text, clock)
     verb = verbs[bool(path.target.name)]
-    if request.method == "GET" and (path.watch or boolean(request.query.get("watch", "false"))):
+    if request.method == "GET" and (path.watch or parse_boolean(request.query.get("watch", "false"))):
         verb = Verb.WATCH
-    return Call(who.user, (Request(verb, path.target),), agent, "", clock)
+    return ClientCall(identity.user, (Request(verb, path.target),), agent, "", clock)
 
 
-def _break(request: web.BaseRequest) -> None:
-    """End the connection without an answer."""
+def _abort_connection(request: web.BaseRequest) -> None:
+    """End the connection without a response."""
     if request.transport is not None:
         request.transport.abort()

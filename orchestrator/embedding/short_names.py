@@ -13,22 +13,22 @@ T = TypeVar("T")
 Method = Callable[Concatenate[Faults, P], Coroutine[Any, Any, T]]
 
 
-def of_faults(method: Method[P, T]) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
+def delegate_to_faults(method: Method[P, T]) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
     """A method that calls ``method`` on the attribute ``faults`` of its object."""
 
     @wraps(method)
-    async def call(owner: Any, /, *args: P.args, **options: P.kwargs) -> T:
+    async def call_fault_method(owner: Any, /, *args: P.args, **options: P.kwargs) -> T:
         return await method(owner.faults, *args, **options)
 
-    return call
+    return call_fault_method
 
 
-def blocking(method: Method[P, T]) -> Callable[Concatenate[Any, P], T]:
+def make_blocking(method: Method[P, T]) -> Callable[Concatenate[Any, P], T]:
     """A blocking wrapper of ``method``: it calls it on ``owner.injecting`` and runs it with ``owner.call``."""
 
     @wraps(method)
-    def call(owner: Any, /, *args: P.args, **options: P.kwargs) -> T:
-        done: T = owner.call(method(owner.injecting, *args, **options))
-        return done
+    def call_and_wait(owner: Any, /, *args: P.args, **options: P.kwargs) -> T:
+        result: T = owner.call(method(owner.injecting, *args, **options))
+        return result
 
-    return call
+    return call_and_wait

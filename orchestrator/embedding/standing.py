@@ -13,10 +13,10 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.protocol import Request, Target
 from orchestrator.embedding.faults import Delay, Drop, Late, Outage, Refuse, TimeOut
 
-OfRequests = Drop | Late | Delay | Refuse | TimeOut | Outage
+RequestFault = Drop | Late | Delay | Refuse | TimeOut | Outage
 F = TypeVar("F")
 
-REASONS = {
+REASONS_BY_CODE = {
     400: "BadRequest",
     401: "Unauthorized",
     403: "Forbidden",
@@ -29,10 +29,10 @@ REASONS = {
     503: "ServiceUnavailable",
     504: "Timeout",
 }
-"""The reason in the ``Status`` of a refusal, which clients compare."""
+"""The reason in the ``Status`` of an error, which clients compare."""
 
 
-class Call(NamedTuple):
+class ClientCall(NamedTuple):
     """Requests that a client sends together.
 
     ``agent`` is the User-Agent of a client that comes over HTTPS, ``url`` the path of its request, and ``clock`` the
@@ -63,33 +63,33 @@ def url_path(target: Target) -> str:
     return "/".join([*parts, target.resource, *filter(None, (target.name, target.subresource))])
 
 
-class Standing:
+class ActiveFault:
     """One fault in force. ``left`` is how many more requests it hits."""
 
     __slots__ = ("fault", "left")
 
-    def __init__(self, fault: OfRequests) -> None:
+    def __init__(self, fault: RequestFault) -> None:
         self.fault = fault
         self.left: float = fault.times or math.inf
 
-    def hits(self, call: Call) -> bool:
-        return is_for(call, self.fault.who, self.fault.verb, self.fault.path)
+    def matches(self, call: ClientCall) -> bool:
+        return matches_call(call, self.fault.who, self.fault.verb, self.fault.path)
 
 
-def is_for(call: Call, who: str, verb: str, path: str) -> bool:
+def matches_call(call: ClientCall, who: str, verb: str, path: str) -> bool:
     """Whether the patterns match the client, and verb and path of one of its requests."""
     if not call.is_from(who):
         return False
     return (verb == "*" and path == "*") or any(
-        _is_verb(one, verb) and _is_path(call, one, path) for one in call.requests
+        _matches_verb(request, verb) and _matches_path(call, request, path) for request in call.requests
     )
 
 
-def _is_verb(request: Request, verbs: str) -> bool:
+def _matches_verb(request: Request, verbs: str) -> bool:
     return any(fnmatchcase(request.verb, verb) for verb in verbs.split(","))
 
 
-def _is_path(call: Call, request: Request, path: str) -> bool:
+def _matches_path(call: ClientCall, request: Request, path: str) -> bool:
     if path == "*":
         return True
     if "/" in path:
@@ -98,55 +98,61 @@ def _is_path(call: Call, request: Request, path: str) -> bool:
     return fnmatchcase(target.resource, path) or fnmatchcase(f"{target.resource}.{target.group}", path)
 
 
-class StandingFaults:
+class ActiveFaults:
     """All faults of requests, in the order in which they were injected."""
 
     def __init__(self) -> None:
-        self._held: list[Standing] = []
+        self._active: list[ActiveFault] = []
 
     def __bool__(self) -> bool:
-        return bool(self._held)
+        return bool(self._active)
 
-    def add(self, fault: OfRequests) -> Standing:
+    def add(self, fault: RequestFault) -> ActiveFault:
         """Put ``fault`` in force. It replaces a fault of the same type for the same requests.
 
         A fault whose amount is 0 only ends the earlier one.
         """
-        self._held = [one for one in self._held if _aim(one.fault) != _aim(fault)]
-        standing = Standing(fault)
-        if _amount(fault) > 0:
-            self._held.append(standing)
-        return standing
+        self._active = [
+            existing for existing in self._active if _replacement_key(existing.fault) != _replacement_key(fault)
+        ]
+        active = ActiveFault(fault)
+        if _fault_strength(fault) > 0:
+            self._active.append(active)
+        return active
 
-    def end(self, standing: Standing) -> None:
-        if standing in self._held:
-            self._held.remove(standing)
+    def end(self, active: ActiveFault) -> None:
+        if active in self._active:
+            self._active.remove(active)
 
     def clear(self) -> None:
-        self._held.clear()
+        self._active.clear()
 
-    def of(self, kind: type[F], call: Call) -> list[tuple[F, Standing]]:
+    def find_matching(self, kind: type[F], call: ClientCall) -> list[tuple[F, ActiveFault]]:
         """The faults of a type that hit ``call``."""
-        return [(one.fault, one) for one in self._held if isinstance(one.fault, kind) and one.hits(call)]
+        return [
+            (active.fault, active) for active in self._active if isinstance(active.fault, kind) and active.matches(call)
+        ]
 
-    def worst(self, kind: type[F], call: Call, amount: Callable[[F], float]) -> tuple[float, Standing | None]:
+    def find_strongest(
+        self, kind: type[F], call: ClientCall, amount: Callable[[F], float]
+    ) -> tuple[float, ActiveFault | None]:
         """The largest ``amount`` (such as a delay) among ``kind`` faults that match ``call``, and its fault; else 0."""
-        found = ((amount(fault), one) for fault, one in self.of(kind, call))
-        return max(found, key=lambda pair: pair[0], default=(0.0, None))
+        amounts = ((amount(fault), active) for fault, active in self.find_matching(kind, call))
+        return max(amounts, key=lambda pair: pair[0], default=(0.0, None))
 
-    def used(self, one: Standing | None) -> None:
+    def record_hit(self, active: ActiveFault | None) -> None:
         """Count a request that the fault has hit. After ``left`` requests the fault ends."""
-        if one is not None:
-            one.left -= 1
-            if one.left <= 0:
-                self.end(one)
+        if active is not None:
+            active.left -= 1
+            if active.left <= 0:
+                self.end(active)
 
 
-def _aim(fault: OfRequests) -> tuple[Any, ...]:
+def _replacement_key(fault: RequestFault) -> tuple[Any, ...]:
     return type(fault), fault.who, fault.verb, fault.path
 
 
-def _amount(fault: OfRequests) -> float:
+def _fault_strength(fault: RequestFault) -> float:
     match fault:
         case Drop(share=share) | Late(share=share):
             return share
@@ -155,13 +161,13 @@ def _amount(fault: OfRequests) -> float:
     return 1.0
 
 
-def refusal(fault: Refuse | TimeOut) -> StatusError:
-    """The answer to a request that the fault hits."""
+def error_for_fault(fault: Refuse | TimeOut) -> StatusError:
+    """The error for a request that the fault hits."""
     if isinstance(fault, TimeOut):
         return errors.timeout("request did not complete within the allotted timeout")
     message = fault.message or f"injected fault: {fault.code}"
     details = {"retryAfterSeconds": fault.retry_after} if fault.retry_after else None
-    return errors.status(fault.code, REASONS.get(fault.code, "Unknown"), message, details)
+    return errors.status(fault.code, REASONS_BY_CODE.get(fault.code, "Unknown"), message, details)
 
 
 def is_applied(verdict: Refuse | TimeOut | None) -> bool:

@@ -13,42 +13,51 @@ CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-sche
 DNS_REPLICAS = 2
 
 
-def workloads(first_node: str) -> list[tuple[Kind, Object]]:
+def build_workloads(first_node: str) -> list[tuple[Kind, Object]]:
     """The control plane on the first node, cluster DNS, and a proxy on each node."""
-    pods = [(PODS, _control_plane(name, first_node)) for name in CONTROL_PLANE]
-    dns = _workload("coredns", "kube-dns")
+    pods = [(PODS, _build_control_plane_pod(name, first_node)) for name in CONTROL_PLANE]
+    dns = _build_workload("coredns", "kube-dns")
     dns["spec"]["replicas"] = DNS_REPLICAS
-    return [*pods, (DEPLOYMENTS, dns), (DAEMONSETS, _workload("kube-proxy", "kube-proxy"))]
+    return [*pods, (DEPLOYMENTS, dns), (DAEMONSETS, _build_workload("kube-proxy", "kube-proxy"))]
 
 
-async def create(client: Client, nodes: Sequence[str]) -> None:
-    for kind, made in workloads(nodes[0]):
-        await client.create(kind, made, NAMESPACE)
+async def create_workloads(client: Client, nodes: Sequence[str]) -> None:
+    for kind, workload in build_workloads(nodes[0]):
+        await client.create(kind, workload, NAMESPACE)
 
 
-async def allowed(client: Client) -> bool:
+async def can_create_pods(client: Client) -> bool:
     """Whether pods can be created: their ServiceAccount exists."""
     return bool((await client.list(SERVICEACCOUNTS, NAMESPACE)).items)
 
 
-async def running(client: Client, nodes: int) -> bool:
-    held = (await client.list(PODS, NAMESPACE)).objects()
-    ready = [one for one in held if (one.get("status") or {}).get("phase") == "Running"]
+async def are_all_running(client: Client, nodes: int) -> bool:
+    pods = (await client.list(PODS, NAMESPACE)).objects()
+    ready = [pod for pod in pods if (pod.get("status") or {}).get("phase") == "Running"]
     return len(ready) == len(CONTROL_PLANE) + DNS_REPLICAS + nodes
 
 
-def _control_plane(name: str, node: str) -> Object:
+def _build_control_plane_pod(name: str, node: str) -> Object:
     labels = {"component": name, "tier": "control-plane"}
-    spec = {"nodeName": node, "hostNetwork": True, "priorityClassName": "system-node-critical", **_containers(name)}
+    spec = {
+        "nodeName": node,
+        "hostNetwork": True,
+        "priorityClassName": "system-node-critical",
+        **_containers_field(name),
+    }
     return {"metadata": {"name": f"{name}-{node}", "labels": labels}, "spec": spec}
 
 
-def _workload(name: str, label: str) -> Object:
+def _build_workload(name: str, label: str) -> Object:
     labels = {"k8s-app": label}
-    spec = {"priorityClassName": "system-node-critical", "tolerations": [{"operator": "Exists"}], **_containers(name)}
-    wanted = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": spec}}
-    return {"metadata": {"name": name, "labels": labels}, "spec": wanted}
+    spec = {
+        "priorityClassName": "system-node-critical",
+        "tolerations": [{"operator": "Exists"}],
+        **_containers_field(name),
+    }
+    workload_spec = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": spec}}
+    return {"metadata": {"name": name, "labels": labels}, "spec": workload_spec}
 
 
-def _containers(name: str) -> Object:
+def _containers_field(name: str) -> Object:
     return {"containers": [{"name": name, "image": f"registry.k8s.io/{name}"}]}

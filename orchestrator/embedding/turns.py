@@ -8,44 +8,44 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 
-MAX_TURNS = 64
+MAX_ITERATIONS = 64
 """Iterations after which the selector is polled anyway, because other tasks may wait for a socket or a thread."""
 
 
-def quick(loop: asyncio.AbstractEventLoop) -> deque[asyncio.Handle] | None:
+def get_ready_queue(loop: asyncio.AbstractEventLoop) -> deque[asyncio.Handle] | None:
     """The queue of ready callbacks, if ``loop`` is one of asyncio's own and not in debug mode; else None."""
     plain = isinstance(loop, asyncio.BaseEventLoop) and type(loop)._run_once is asyncio.BaseEventLoop._run_once  # type: ignore[attr-defined]
     return loop._ready if plain and not loop.get_debug() else None  # type: ignore[attr-defined]
 
 
-async def run_turns(loop: asyncio.AbstractEventLoop, ready: deque[asyncio.Handle]) -> int:
+async def run_ready_callbacks(loop: asyncio.AbstractEventLoop, ready: deque[asyncio.Handle]) -> int:
     """Run the ready callbacks, and those that they make ready, then poll the selector once. Returns the number of
     iterations.
 
     This happens in a callback, not in a task, because the callbacks run tasks themselves.
     """
     done: asyncio.Future[int] = loop.create_future()
-    nothing = asyncio.Handle(_nothing, (), loop)
-    nothing.cancel()
+    placeholder = asyncio.Handle(_do_nothing, (), loop)
+    placeholder.cancel()
 
-    def run() -> None:
+    def drain_queue() -> None:
         before = len(ready)
-        turns = 0
-        while ready and turns < MAX_TURNS and not done.done():
-            turns += 1
+        iterations = 0
+        while ready and iterations < MAX_ITERATIONS and not done.done():
+            iterations += 1
             for _ in range(len(ready)):
                 handle = ready.popleft()
                 if not handle.cancelled():
                     handle._run()
         # The loop will pop as many callbacks as it counted at the start of its iteration, so add placeholders.
         if before:
-            ready.extendleft([nothing] * before)
+            ready.extendleft([placeholder] * before)
         if not done.done():
-            done.set_result(turns)
+            done.set_result(iterations)
 
-    loop.call_soon(run)
+    loop.call_soon(drain_queue)
     return await done
 
 
-def _nothing() -> None:
+def _do_nothing() -> None:
     """Fills the place of a callback that has already run."""

@@ -7,15 +7,15 @@ from collections.abc import Sequence
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.composition.identities import MASTERS
-from orchestrator.embedding.fitting import why_no_node
-from orchestrator.embedding.goal import condition
+from orchestrator.composition.identities import ADMIN_IDENTITY
+from orchestrator.embedding.fitting import explain_unschedulable
+from orchestrator.embedding.goal import find_condition
 from orchestrator.embedding.reference import title_of_key
-from orchestrator.store.protocol import Step
+from orchestrator.store.protocol import CauseStep
 
-SHOWN_PODS = 3
+MAX_LISTED_PODS = 3
 """The maximum number of pods that get their own line in the message."""
-YOU = "you"
+EMBEDDER_NAME = "you"
 """How a failure message names the program that embeds the cluster, when it lists who caused a change."""
 
 
@@ -26,9 +26,9 @@ class Evidence(msgspec.Struct, frozen=True):
     pods: Sequence[Object] = ()
     nodes: Sequence[Object] = ()
     all_pods: Sequence[Object] = ()
-    steps: Sequence[Step] = ()
+    steps: Sequence[CauseStep] = ()
     """The chain of causes that explains why the first unready pod should exist, newest first."""
-    trigger: Sequence[Step] = ()
+    trigger: Sequence[CauseStep] = ()
     """The chain of causes that created this pod, newest first, as far as it differs from ``steps``."""
 
 
@@ -45,112 +45,117 @@ class Unmet(AssertionError):
         super().__init__(self.text())
 
     def text(self) -> str:
-        lines = [f"waited for {self.what} {self.goal}: {missing(self.evidence, self.goal)}"]
+        lines = [f"waited for {self.what} {self.goal}: {describe_shortfall(self.evidence, self.goal)}"]
         lines += pod_lines(self.evidence)
         if self.evidence.steps:
-            lines.append(f"  because: {chain(self.evidence.steps)}")
+            lines.append(f"  because: {format_cause_chain(self.evidence.steps)}")
         if self.evidence.trigger:
-            lines.append(f"  after: {chain(self.evidence.trigger)}")
+            lines.append(f"  after: {format_cause_chain(self.evidence.trigger)}")
         if self.replay:
             lines.append(f"replay: {self.replay}")
         return "\n".join(lines)
 
 
-def missing(evidence: Evidence, goal: str) -> str:
+def describe_shortfall(evidence: Evidence, goal: str) -> str:
     """What was missing: ``2 of 3 pods ready``, or the current condition."""
-    found = evidence.found
-    if found is None:
+    obj = evidence.found
+    if obj is None:
         return "it is not there"
-    wanted = (found.get("spec") or {}).get("replicas", len(evidence.pods))
+    wanted = (obj.get("spec") or {}).get("replicas", len(evidence.pods))
     ready = sum(is_ready(pod) for pod in evidence.pods)
     parts = []
-    if evidence.pods or isinstance((found.get("spec") or {}).get("replicas"), int):
+    if evidence.pods or isinstance((obj.get("spec") or {}).get("replicas"), int):
         parts.append(f"{ready} of {wanted} pods ready")
     if not parts or ready >= wanted or not evidence.pods:
-        parts += _condition_lines(found, goal)
+        parts += _condition_lines(obj, goal)
     return "; ".join(parts)
 
 
-def _condition_lines(found: Object, goal: str) -> list[str]:
+def _condition_lines(obj: Object, goal: str) -> list[str]:
     name = goal.partition("=")[0]
-    status = found.get("status") or {}
-    failed = condition(found, "ReplicaFailure")
+    status = obj.get("status") or {}
+    failed = find_condition(obj, "ReplicaFailure")
     if failed is not None:
         return [f"pods cannot be made: {failed.get('message', failed.get('reason', ''))}"]
-    held = condition(found, name)
-    if held is not None:
-        reason = ": ".join(held[one] for one in ("reason", "message") if held.get(one))
-        return [f"{held['type']} is {held['status']}" + (f" ({reason})" if reason else "")]
+    current = find_condition(obj, name)
+    if current is not None:
+        reason = ": ".join(current[field] for field in ("reason", "message") if current.get(field))
+        return [f"{current['type']} is {current['status']}" + (f" ({reason})" if reason else "")]
     if "phase" in status:
         return [f"its phase is {status['phase']}"]
-    known = ", ".join(f"{one['type']}={one['status']}" for one in status.get("conditions") or ())
+    known = ", ".join(f"{entry['type']}={entry['status']}" for entry in status.get("conditions") or ())
     return [f"it has the conditions {known}" if known else "it has no condition yet"]
 
 
 def pod_lines(evidence: Evidence) -> list[str]:
-    """One line for each of the first ``SHOWN_PODS`` pods that are not ready."""
-    troubled = troubled_pods(evidence.pods)
+    """One line for each of the first ``MAX_LISTED_PODS`` pods that are not ready."""
+    troubled = unready_pods(evidence.pods)
     lines = [
-        f"  pod/{pod['metadata']['name']}  {phase(pod)}  {why_not_ready(pod, evidence.nodes, evidence.all_pods)}"
-        for pod in troubled[:SHOWN_PODS]
+        f"  pod/{pod['metadata']['name']}  {display_phase(pod)}  "
+        f"{explain_unready_pod(pod, evidence.nodes, evidence.all_pods)}"
+        for pod in troubled[:MAX_LISTED_PODS]
     ]
-    if len(troubled) > SHOWN_PODS:
-        lines.append(f"  and {len(troubled) - SHOWN_PODS} more pods that are not ready")
+    if len(troubled) > MAX_LISTED_PODS:
+        lines.append(f"  and {len(troubled) - MAX_LISTED_PODS} more pods that are not ready")
     return lines
 
 
-def troubled_pods(pods: Sequence[Object]) -> list[Object]:
+def unready_pods(pods: Sequence[Object]) -> list[Object]:
     """The pods that are neither ready nor succeeded, without terminating ones unless there are no others."""
-    found = [pod for pod in pods if not is_ready(pod) and phase(pod) != "Succeeded"]
-    return [pod for pod in found if "deletionTimestamp" not in pod["metadata"]] or found
+    unready = [pod for pod in pods if not is_ready(pod) and display_phase(pod) != "Succeeded"]
+    return [pod for pod in unready if "deletionTimestamp" not in pod["metadata"]] or unready
 
 
-def phase(pod: Object) -> str:
+def display_phase(pod: Object) -> str:
     if "deletionTimestamp" in pod["metadata"]:
         return "Terminating"
     return str((pod.get("status") or {}).get("phase", "Pending"))
 
 
 def is_ready(pod: Object) -> bool:
-    held = condition(pod, "Ready")
-    return held is not None and held.get("status") == "True" and "deletionTimestamp" not in pod["metadata"]
+    ready_condition = find_condition(pod, "Ready")
+    return (
+        ready_condition is not None
+        and ready_condition.get("status") == "True"
+        and "deletionTimestamp" not in pod["metadata"]
+    )
 
 
-def why_not_ready(pod: Object, nodes: Sequence[Object], pods: Sequence[Object]) -> str:
+def explain_unready_pod(pod: Object, nodes: Sequence[Object], pods: Sequence[Object]) -> str:
     """The most specific reason why a pod is not ready."""
     if not pod["spec"].get("nodeName"):
-        scheduled = condition(pod, "PodScheduled") or {}
-        return why_no_node(pod, nodes, pods) or str(scheduled.get("message") or "not scheduled yet")
-    node = next((held for held in nodes if held["metadata"]["name"] == pod["spec"]["nodeName"]), None)
-    if node is None or (condition(node, "Ready") or {}).get("status") != "True":
+        scheduled = find_condition(pod, "PodScheduled") or {}
+        return explain_unschedulable(pod, nodes, pods) or str(scheduled.get("message") or "not scheduled yet")
+    node = next((candidate for candidate in nodes if candidate["metadata"]["name"] == pod["spec"]["nodeName"]), None)
+    if node is None or (find_condition(node, "Ready") or {}).get("status") != "True":
         return f"its node {pod['spec']['nodeName']} is {'not ready' if node else 'gone'}"
     status = pod.get("status") or {}
-    held = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
-    told = [text for text in map(_container, held) if text]
+    statuses = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
+    descriptions = [text for text in map(_describe_container, statuses) if text]
     where = f"on {pod['spec']['nodeName']}"
-    return f"{'; '.join(told) or status.get('message') or 'its containers have not started'}, {where}"
+    return f"{'; '.join(descriptions) or status.get('message') or 'its containers have not started'}, {where}"
 
 
-def _container(held: Object) -> str:
-    name, state, restarts = held["name"], held.get("state") or {}, held.get("restartCount", 0)
-    again = f", restarted {restarts} times" if restarts else ""
+def _describe_container(status: Object) -> str:
+    name, state, restarts = status["name"], status.get("state") or {}, status.get("restartCount", 0)
+    restart_note = f", restarted {restarts} times" if restarts else ""
     if "waiting" in state:
         waiting = state["waiting"]
         detail = f": {waiting['message']}" if waiting.get("message") else ""
-        return f"container {name} waits: {waiting.get('reason', 'unknown')}{detail}{again}"
+        return f"container {name} waits: {waiting.get('reason', 'unknown')}{detail}{restart_note}"
     if "terminated" in state and state["terminated"].get("exitCode"):
-        return f"container {name} ended with {state['terminated']['exitCode']}{again}"
-    if "running" in state and not held.get("ready"):
-        return f"container {name} runs but is not ready{again}"
+        return f"container {name} ended with {state['terminated']['exitCode']}{restart_note}"
+    if "running" in state and not status.get("ready"):
+        return f"container {name} runs but is not ready{restart_note}"
     return ""
 
 
-def chain(steps: Sequence[Step]) -> str:
+def format_cause_chain(steps: Sequence[CauseStep]) -> str:
     """The chain from its first cause: ``deployment/web (you, revision 12) -> replicaset/web-7d4 (revision 13)``."""
-    told = []
+    parts = []
     for number, step in enumerate(reversed(steps)):
-        who = YOU if step.actor == MASTERS.user else step.actor.rpartition("/")[2]
-        began = f"{who}, " if number == 0 and who else ""
-        what = f"{title_of_key(step.key)} deleted" if step.deleted else title_of_key(step.key)
-        told.append(f"{what} ({began}revision {step.revision})")
-    return " -> ".join(told)
+        author = EMBEDDER_NAME if step.actor == ADMIN_IDENTITY.user else step.actor.rpartition("/")[2]
+        author_prefix = f"{author}, " if number == 0 and author else ""
+        title = f"{title_of_key(step.key)} deleted" if step.deleted else title_of_key(step.key)
+        parts.append(f"{title} ({author_prefix}revision {step.revision})")
+    return " -> ".join(parts)

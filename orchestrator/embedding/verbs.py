@@ -17,27 +17,27 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, LEASES, Kind
-from orchestrator.client.reflector import Query
-from orchestrator.composition.identities import MASTERS
+from orchestrator.client.reflector import WatchQuery
+from orchestrator.composition.identities import ADMIN_IDENTITY
 from orchestrator.embedding import reference, watching
-from orchestrator.embedding.asked import Asked
+from orchestrator.embedding.asked import LoggedRequest
 from orchestrator.embedding.clock import VirtualClock, running_loop
-from orchestrator.embedding.door import of_namespace
+from orchestrator.embedding.door import set_kubeconfig_namespace
 from orchestrator.embedding.errors import NotServed, TimeIsReal
-from orchestrator.embedding.evidence import gather
+from orchestrator.embedding.evidence import gather_evidence
 from orchestrator.embedding.faulty import FaultyCluster
-from orchestrator.embedding.fields import Fields, fields
-from orchestrator.embedding.goal import Goal, describe, met
+from orchestrator.embedding.fields import Fields, wrap_as_fields
+from orchestrator.embedding.goal import Goal, describe_goal, goal_predicate
 from orchestrator.embedding.guest import Guest
 from orchestrator.embedding.injection import Faults
-from orchestrator.embedding.manifests import Manifest, ManifestError, objects
-from orchestrator.embedding.patience import Patience
+from orchestrator.embedding.manifests import Manifest, ManifestError, load_objects
+from orchestrator.embedding.patience import WaitExtension
 from orchestrator.embedding.reference import UnknownKind
-from orchestrator.embedding.served_door import ServedDoor
-from orchestrator.embedding.short_names import of_faults
-from orchestrator.embedding.switches import Switches
+from orchestrator.embedding.served_door import EmbeddedServer
+from orchestrator.embedding.short_names import delegate_to_faults
+from orchestrator.embedding.switches import ClusterControlRoutes
 from orchestrator.embedding.unmet import Evidence, Unmet
-from orchestrator.embedding.watching import Seen
+from orchestrator.embedding.watching import WatchEvent
 from orchestrator.embedding.webhooks import WebhookServing
 from orchestrator.store.protocol import Range
 
@@ -54,13 +54,13 @@ RESTART_SECONDS = 10.0
 """How long ``apply`` retries while the API server restarts."""
 INSTANT_SECONDS = 1e-6
 """The extra time that ``advance`` adds, so that the work that is due at its last instant is done too."""
-MANAGER = "podium-embedder"
+FIELD_MANAGER = "podium-embedder"
 """The field manager of ``apply``."""
-Selection = str | None
+NamespaceSelection = str | None
 
 
 class ClusterVerbs(FaultyCluster):
-    """What can be asked of a running cluster; ``Cluster`` adds how it is made and started."""
+    """The operations on a running cluster; ``Cluster`` adds how it is created and started."""
 
     namespace = "default"
     """The namespace for calls that name none."""
@@ -68,32 +68,32 @@ class ClusterVerbs(FaultyCluster):
     """The directory in which relative paths of manifests are looked up first."""
     replay = ""
     """The command that repeats this run; the message of a failed ``wait`` ends with it."""
-    _injected: Clock | None
+    _injected_clock: Clock | None
     """The clock given by the embedder; None: the loop's own."""
 
     @cached_property
-    def _webhooks(self) -> builtins.list[WebhookServing]:
+    def _webhook_servings(self) -> builtins.list[WebhookServing]:
         return []
 
     @cached_property
     def faults(self) -> Faults:
         """Makes parts of this cluster fail, and repairs them."""
-        return Faults(self, self._passing)
+        return Faults(self, self._let_time_pass)
 
-    def make_door(self, *args: Any, **options: Any) -> ServedDoor:
-        door = super().make_door(*args, **options)
-        door.switches = Switches(self)
-        return door
+    def make_door(self, *args: Any, **options: Any) -> EmbeddedServer:
+        server = super().make_door(*args, **options)
+        server.switches = ClusterControlRoutes(self)
+        return server
 
-    def _passing(self) -> AbstractContextManager[None]:
+    def _let_time_pass(self) -> AbstractContextManager[None]:
         """Within this context virtual time advances; real time always does."""
-        clock = self._injected
+        clock = self._injected_clock
         return clock.passing() if isinstance(clock, VirtualClock) else nullcontext()
 
-    def _asking(self) -> AbstractContextManager[None]:
-        """The context for the API requests of verbs such as ``apply``. Virtual time advances in it as in ``_passing``,
-        unless the cluster serves HTTPS: its HTTPS clients run in real time."""
-        return nullcontext() if self.config.listen is not None else self._passing()
+    def _request_time_context(self) -> AbstractContextManager[None]:
+        """The context for the API requests of verbs such as ``apply``. Virtual time advances in it as in
+        ``_let_time_pass``, unless the cluster serves HTTPS: its HTTPS clients run in real time."""
+        return nullcontext() if self.config.listen is not None else self._let_time_pass()
 
     # The verbs of kubectl
 
@@ -102,38 +102,40 @@ class ClusterVerbs(FaultyCluster):
 
         Raises ``StatusError`` for an object that the server refuses, ``ManifestError`` for an unreadable manifest.
         """
-        found = list(objects(manifest, self.folder))
-        if not found:
+        documents = list(load_objects(manifest, self.folder))
+        if not documents:
             raise ManifestError(str(manifest), "there is no object in it")
-        return [await self._apply_one(obj, namespace or self.namespace) for obj in found]
+        return [await self._apply_object(obj, namespace or self.namespace) for obj in documents]
 
-    async def _apply_one(self, obj: Object, namespace: str) -> Fields:
-        kind = reference.kind_of_object(obj) or await self._custom(obj["kind"].lower(), obj["apiVersion"])
+    async def _apply_object(self, obj: Object, namespace: str) -> Fields:
+        kind = reference.kind_of_object(obj) or await self._find_custom_kind(obj["kind"].lower(), obj["apiVersion"])
         if kind.namespaced:
             obj = {**obj, "metadata": {"namespace": namespace, **obj["metadata"]}}
         clock = self.system.clock
-        end = clock.monotonic() + RESTART_SECONDS
-        with self._asking():
+        deadline = clock.monotonic() + RESTART_SECONDS
+        with self._request_time_context():
             while True:  # apply is idempotent
                 try:
-                    return _as_fields(await self.client.apply(kind, obj, manager=MANAGER))
+                    return _as_fields(await self.client.apply(kind, obj, manager=FIELD_MANAGER))
                 except TransportError:
-                    if clock.monotonic() >= end:
+                    if clock.monotonic() >= deadline:
                         raise
                     await clock.sleep(POLL_SECONDS)
 
     async def get(self, what: str, name: str = "", *, namespace: str = "") -> Fields:
-        """``get("deployment/web")`` or ``get("deployment", "web")``. Raises ``StatusError``: 404 if it does not
-        exist."""
-        kind, name = await self._one(what, name)
+        """Read one object: ``get("deployment/web")`` or ``get("deployment", "web")``.
+
+        Raises ``StatusError``: 404 if it does not exist.
+        """
+        kind, name = await self._resolve_kind_and_name(what, name)
         return _as_fields(await self.client.get(kind, name, namespace or self.namespace))
 
     async def find(self, what: str, name: str = "", *, namespace: str = "") -> Fields | None:
         """Like ``get``, but returns None if the object does not exist."""
         try:
             return await self.get(what, name, namespace=namespace)
-        except StatusError as refusal:
-            if refusal.code == 404:
+        except StatusError as error:
+            if error.code == 404:
                 return None
             raise
 
@@ -142,50 +144,50 @@ class ClusterVerbs(FaultyCluster):
 
         "" if nothing is wrong. With ``chain`` the other lines follow: the writes that led to the state.
         """
-        from orchestrator.embedding.reasons import chain_lines, find_reason
+        from orchestrator.embedding.reasons import causal_chain_lines, find_reason
 
-        kind, name = await self._one(what, name)
-        place = (namespace or self.namespace) if kind.namespaced else ""
-        found = await find_reason(self.client, self.api, MASTERS, kind, name, place)
-        first = "" if found is None else found.line
+        kind, name = await self._resolve_kind_and_name(what, name)
+        scope = (namespace or self.namespace) if kind.namespaced else ""
+        reason = await find_reason(self.client, self.api, ADMIN_IDENTITY, kind, name, scope)
+        first_line = "" if reason is None else reason.line
         if not chain:
-            return first
-        with self._asking():
-            more = await chain_lines(self.api, self.config, kind, name, place, self.system.clock.time())
-        return "\n".join([first, *more]).lstrip()
+            return first_line
+        with self._request_time_context():
+            other_lines = await causal_chain_lines(self.api, self.config, kind, name, scope, self.system.clock.time())
+        return "\n".join([first_line, *other_lines]).lstrip()
 
     async def list(
-        self, what: str, *, namespace: Selection = "", selector: str = "", fields: str = "", **labels: str
+        self, what: str, *, namespace: NamespaceSelection = "", selector: str = "", fields: str = "", **labels: str
     ) -> builtins.list[Fields]:
         """The objects of a kind that match ``labels`` (``app="web"``) and ``selector``. Namespace None means all."""
         kind = await self.kind(what)
-        place = (namespace or self.namespace) if namespace is not None else None
-        chosen = _selector(selector, labels)
-        found = await self.client.list(kind, place if kind.namespaced else None, labels=chosen, fields=fields)
-        return [_as_fields(obj) for obj in found.objects()]
+        scope = (namespace or self.namespace) if namespace is not None else None
+        label_selector = _join_selectors(selector, labels)
+        listing = await self.client.list(kind, scope if kind.namespaced else None, labels=label_selector, fields=fields)
+        return [_as_fields(obj) for obj in listing.objects()]
 
     async def delete(
         self, what: str, name: str = "", *, namespace: str = "", propagation: str = "", grace_seconds: int | None = None
     ) -> None:
         """Request the deletion; ``wait(what, "deleted")`` waits until the object is gone. Raises ``StatusError``."""
-        kind, name = await self._one(what, name)
+        kind, name = await self._resolve_kind_and_name(what, name)
         options: dict[str, Any] = {"propagation": propagation} if propagation else {}
         if grace_seconds is not None:
             options["grace_seconds"] = grace_seconds
         await self.client.delete(kind, name, namespace or self.namespace, **options)
 
     async def watch(
-        self, what: str, *, namespace: Selection = "", selector: str = "", revision: int = 0, **labels: str
-    ) -> AsyncGenerator[Seen, None]:
+        self, what: str, *, namespace: NamespaceSelection = "", selector: str = "", revision: int = 0, **labels: str
+    ) -> AsyncGenerator[WatchEvent, None]:
         """Every change from now on, or after ``revision``, in order."""
         kind = await self.kind(what)
-        place = (namespace or self.namespace) if namespace is not None and kind.namespaced else ""
-        chosen = _selector(selector, labels)
-        changes = watching.watch(self.system, self.client, Query(kind, place, chosen), revision)
-        with self._asking():
+        scope = (namespace or self.namespace) if namespace is not None and kind.namespaced else ""
+        label_selector = _join_selectors(selector, labels)
+        changes = watching.watch_changes(self.system, self.client, WatchQuery(kind, scope, label_selector), revision)
+        with self._request_time_context():
             async with aclosing(changes):
-                async for seen in changes:
-                    yield seen
+                async for event in changes:
+                    yield event
 
     async def wait(
         self, what: str, goal: Goal = "Ready", *, namespace: str = "", timeout: float = 60.0
@@ -195,35 +197,35 @@ class ClusterVerbs(FaultyCluster):
         ``goal`` is a condition ("Available", "Ready=False"), "phase=Running", "exists", "deleted", or a function of the
         object. Raises ``Unmet``, whose message says what was missing.
         """
-        kind, name = await self._one(what, "")
-        clock, holds = self.system.clock, met(goal)
-        began = clock.monotonic()
-        end = began + timeout
-        patience = Patience(self.door, timeout)
-        first = POLL_SECONDS if self.virtual else FIRST_POLL_SECONDS
-        with self._passing():
+        kind, name = await self._resolve_kind_and_name(what, "")
+        clock, is_met = self.system.clock, goal_predicate(goal)
+        start_time = clock.monotonic()
+        deadline = start_time + timeout
+        extension = WaitExtension(self.door, timeout)
+        first_pause = POLL_SECONDS if self.virtual else FIRST_POLL_SECONDS
+        with self._let_time_pass():
             while True:
-                found = await self._look(kind, name, namespace or self.namespace)
-                if holds(found):
-                    return found
+                obj = await self._poll_object(kind, name, namespace or self.namespace)
+                if is_met(obj):
+                    return obj
                 now = clock.monotonic()
-                if now >= end:
-                    if not (self.virtual and await patience.lasts()):
+                if now >= deadline:
+                    if not (self.virtual and await extension.wait_for_clients()):
                         break
-                    if patience.renewed():
-                        end = now + timeout
+                    if extension.has_new_requests():
+                        deadline = now + timeout
                     continue
-                await clock.sleep(min(max(first, POLL_SHARE * (now - began)), POLL_SECONDS))
-            evidence = await gather(self.client, self.store, kind, found)
-        raise Unmet(reference.title(kind, name), describe(goal), timeout, evidence, self.replay)
+                await clock.sleep(min(max(first_pause, POLL_SHARE * (now - start_time)), POLL_SECONDS))
+            evidence = await gather_evidence(self.client, self.store, kind, obj)
+        raise Unmet(reference.object_title(kind, name), describe_goal(goal), timeout, evidence, self.replay)
 
-    async def _look(self, kind: Kind, name: str, namespace: str) -> Fields | None:
+    async def _poll_object(self, kind: Kind, name: str, namespace: str) -> Fields | None:
         try:
             return _as_fields(await self.client.get(kind, name, namespace))
         except TransportError:
             return None
-        except StatusError as refusal:
-            if refusal.code == 404 or refusal.code >= 500:
+        except StatusError as error:
+            if error.code == 404 or error.code >= 500:
                 return None
             raise
 
@@ -231,9 +233,9 @@ class ClusterVerbs(FaultyCluster):
         """An administrator's kubeconfig, as text, for the cluster's namespace or another. Raises ``NotServed``."""
         if self.pki is None:
             raise NotServed
-        return of_namespace(self.pki.kubeconfig, namespace or self.namespace)
+        return set_kubeconfig_namespace(self.pki.kubeconfig, namespace or self.namespace)
 
-    def asked(self, who: str = "*", *, verb: str = "*", path: str = "*") -> builtins.list[Asked]:
+    def asked(self, who: str = "*", *, verb: str = "*", path: str = "*") -> builtins.list[LoggedRequest]:
         """The latest requests of HTTPS clients, oldest first. The patterns match as they do for faults."""
         return list(self.asked_log.find(who, verb, path))
 
@@ -252,25 +254,25 @@ class ClusterVerbs(FaultyCluster):
     def webhooks(self, port: int = 0) -> WebhookServing:
         """A port on loopback, by default a free one, and a certificate with which this machine can serve admission
         webhooks. Its files last as long as the cluster."""
-        self._webhooks.append(made := WebhookServing(port))
-        return made
+        self._webhook_servings.append(serving := WebhookServing(port))
+        return serving
 
     async def kind(self, word: str) -> Kind:
         """The built-in or custom kind that ``word`` names. Raises ``UnknownKind``."""
-        return reference.built_in(word) or await self._custom(word.lower())
+        return reference.find_builtin_kind(word) or await self._find_custom_kind(word.lower())
 
-    async def _custom(self, word: str, api_version: str = "") -> Kind:
+    async def _find_custom_kind(self, word: str, api_version: str = "") -> Kind:
         definitions = (await self.client.list(CUSTOMRESOURCEDEFINITIONS)).objects()
         group, _, version = api_version.partition("/")
-        found = reference.custom(definitions).get(f"{word}.{group}" if group else word)
-        if found is None:
+        kind = reference.custom_kinds_by_name(definitions).get(f"{word}.{group}" if group else word)
+        if kind is None:
             raise UnknownKind(f"{word} of {api_version}" if api_version else word)
-        return msgspec.structs.replace(found, version=version) if version else found
+        return msgspec.structs.replace(kind, version=version) if version else kind
 
-    async def _one(self, what: str, name: str) -> tuple[Kind, str]:
-        word, _, rest = what.partition("/")
+    async def _resolve_kind_and_name(self, kind_or_title: str, name: str) -> tuple[Kind, str]:
+        word, _, rest = kind_or_title.partition("/")
         if not (name or rest):
-            raise ValueError(f"expected a kind and a name such as deployment/web, found {what!r}")
+            raise ValueError(f"expected a kind and a name such as deployment/web, found {kind_or_title!r}")
         return await self.kind(word), name or rest
 
     # Time
@@ -278,7 +280,7 @@ class ClusterVerbs(FaultyCluster):
     @property
     def virtual(self) -> bool:
         """Whether the cluster runs in virtual time."""
-        return isinstance(self._injected, VirtualClock) or isinstance(running_loop(), DeterministicLoop)
+        return isinstance(self._injected_clock, VirtualClock) or isinstance(running_loop(), DeterministicLoop)
 
     async def advance(
         self, seconds: float = 0.0, *, minutes: float = 0.0, hours: float = 0.0, days: float = 0.0
@@ -287,25 +289,25 @@ class ClusterVerbs(FaultyCluster):
         if not self.virtual:
             raise TimeIsReal("advance()")
         total = seconds + 60.0 * minutes + 3600.0 * hours + 86_400.0 * days
-        with self._passing():
+        with self._let_time_pass():
             await self.system.clock.sleep(total)
             await self.system.clock.sleep(INSTANT_SECONDS)
 
     async def pause(self, seconds: float) -> None:
         """Wait for ``seconds`` on the cluster's clock, real or virtual."""
-        with self._passing():
+        with self._let_time_pass():
             await self.system.clock.sleep(seconds)
 
     async def settle(self, *, quiet: float = QUIET_SECONDS, timeout: float = 600.0) -> None:
         """Wait until only heartbeats were written for ``quiet`` seconds. Raises ``Unmet``."""
         clock = self.system.clock
-        end = clock.monotonic() + timeout
+        deadline = clock.monotonic() + timeout
         before: dict[str, int] = {}
-        with self._passing():
-            while (now := await self.written()) != before:
-                if clock.monotonic() >= end:
+        with self._let_time_pass():
+            while (current := await self.written()) != before:
+                if clock.monotonic() >= deadline:
                     raise Unmet("the cluster", "to settle", timeout, Evidence(None), self.replay)
-                before = now
+                before = current
                 await clock.sleep(quiet)
 
     async def written(self) -> dict[str, int]:
@@ -315,29 +317,29 @@ class ClusterVerbs(FaultyCluster):
 
     # The methods of ``faults``, under their short names
 
-    do = of_faults(Faults.do)
-    kill = of_faults(Faults.kill)
-    power_off = of_faults(Faults.power_off)
-    revive = of_faults(Faults.revive)
-    partition = of_faults(Faults.partition)
-    drop = of_faults(Faults.drop)
-    delay = of_faults(Faults.delay)
-    refuse = of_faults(Faults.refuse)
-    time_out = of_faults(Faults.time_out)
-    outage = of_faults(Faults.outage)
-    cut_watches = of_faults(Faults.cut_watches)
-    slow_disk = of_faults(Faults.slow_disk)
-    fail_pull = of_faults(Faults.fail_pull)
-    clock_skew = of_faults(Faults.clock_skew)
-    suffer = of_faults(Faults.suffer)
-    heal = of_faults(Faults.heal)
+    do = delegate_to_faults(Faults.do)
+    kill = delegate_to_faults(Faults.kill)
+    power_off = delegate_to_faults(Faults.power_off)
+    revive = delegate_to_faults(Faults.revive)
+    partition = delegate_to_faults(Faults.partition)
+    drop = delegate_to_faults(Faults.drop)
+    delay = delegate_to_faults(Faults.delay)
+    refuse = delegate_to_faults(Faults.refuse)
+    time_out = delegate_to_faults(Faults.time_out)
+    outage = delegate_to_faults(Faults.outage)
+    cut_watches = delegate_to_faults(Faults.cut_watches)
+    slow_disk = delegate_to_faults(Faults.slow_disk)
+    fail_pull = delegate_to_faults(Faults.fail_pull)
+    clock_skew = delegate_to_faults(Faults.clock_skew)
+    suffer = delegate_to_faults(Faults.suffer)
+    heal = delegate_to_faults(Faults.heal)
 
 
 def _as_fields(obj: Object) -> Fields:
-    held = fields(obj)
-    assert isinstance(held, Fields), "an object is a mapping"
-    return held
+    wrapped = wrap_as_fields(obj)
+    assert isinstance(wrapped, Fields), "an object is a mapping"
+    return wrapped
 
 
-def _selector(selector: str, labels: dict[str, str]) -> str:
+def _join_selectors(selector: str, labels: dict[str, str]) -> str:
     return ",".join([*([selector] if selector else []), *(f"{name}={value}" for name, value in labels.items())])

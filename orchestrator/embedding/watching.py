@@ -10,75 +10,80 @@ from typing import Any
 import msgspec
 
 from actors import System
-from orchestrator.apimachinery.encoded import join
+from orchestrator.apimachinery.encoded import decode_parts
 from orchestrator.apimachinery.errors import StatusError, expired
 from orchestrator.client.client import Client, Listing
 from orchestrator.client.errors import TransportError
-from orchestrator.client.reflector import Open, Query, Reflector, ReflectorMessage
-from orchestrator.embedding.fields import Fields, fields
+from orchestrator.client.reflector import OpenWatch, Reflector, ReflectorMessage, WatchQuery
+from orchestrator.embedding.fields import Fields, wrap_as_fields
 from orchestrator.store.protocol import Event
 
 
-class Seen(msgspec.Struct, frozen=True):
+class WatchEvent(msgspec.Struct, frozen=True):
     """One change: ``type`` is ADDED, MODIFIED or DELETED."""
 
     type: str
     object: Fields
 
 
-class Follower(Reflector):
+class QueueingReflector(Reflector):
     """Queues changes for an iterator, which grants the server credit for each frame that it has taken."""
 
     credit_frames = math.inf
     backoff_max_seconds = 1.0
 
-    def __init__(self, client: Client, query: Query, revision: int, found: asyncio.Queue[Any]) -> None:
+    def __init__(self, client: Client, query: WatchQuery, revision: int, queue: asyncio.Queue[Any]) -> None:
         super().__init__(client)
-        self._wanted, self._found = query, found
+        self._watch_query, self._change_queue = query, queue
         self._listed, self._revision = revision > 0, revision
 
     async def receive(self, message: ReflectorMessage) -> None:
-        if isinstance(message, Open) and not self._found.empty():
-            # The iterator returns this ``Open`` to the actor after reading the queued changes. This bounds the queue.
-            self._found.put_nowait(message)
+        if isinstance(message, OpenWatch) and not self._change_queue.empty():
+            # The iterator returns this ``OpenWatch`` to the actor after reading the queued changes. This bounds the
+            # queue.
+            self._change_queue.put_nowait(message)
         else:
             await super().receive(message)
 
     async def stop(self, exit: Any) -> None:
         await super().stop(exit)
-        self._found.put_nowait(TransportError("watch", f"that its actor ended: {exit.reason}"))
+        self._change_queue.put_nowait(TransportError("watch", f"that its actor ended: {exit.reason}"))
 
-    def _query(self) -> Query:
-        return self._wanted
+    def _build_watch_query(self) -> WatchQuery:
+        return self._watch_query
 
-    async def _replace(self, listing: Listing) -> None:
+    async def _replace_objects(self, listing: Listing) -> None:
         if self._revision:
             raise expired(f"the changes after revision {self._revision} are no longer kept")
 
-    def _apply(self, events: list[Event]) -> None:
-        self._found.put_nowait((events, self._watch))
+    def _apply_watch_events(self, events: list[Event]) -> None:
+        self._change_queue.put_nowait((events, self._watch))
 
-    def _refused(self, failure: StatusError) -> None:
-        self._found.put_nowait(failure)
+    def _on_watch_rejected(self, failure: StatusError) -> None:
+        self._change_queue.put_nowait(failure)
 
     def _is_silent(self) -> bool:
-        return self._found.empty() and super()._is_silent()
+        return self._change_queue.empty() and super()._is_silent()
 
 
-async def watch(system: System, client: Client, query: Query, revision: int) -> AsyncGenerator[Seen, None]:
+async def watch_changes(
+    system: System, client: Client, query: WatchQuery, revision: int
+) -> AsyncGenerator[WatchEvent, None]:
     """Every change after ``revision`` (0: from now on), in order. Raises ``StatusError`` when it is too old."""
-    found: asyncio.Queue[Any] = asyncio.Queue()
-    ref = await system.spawn(Follower, client, query, revision, found)
+    queue: asyncio.Queue[Any] = asyncio.Queue()
+    ref = await system.spawn(QueueingReflector, client, query, revision, queue)
     try:
         while True:
-            match await found.get():
+            match await queue.get():
                 case (events, subscription):
                     for event in events:
-                        what = "DELETED" if event.deleted else "ADDED" if event.created else "MODIFIED"
+                        event_type = "DELETED" if event.deleted else "ADDED" if event.created else "MODIFIED"
                         metadata, status, rest = event.value.parts
-                        yield Seen(what, fields(join(metadata, status, rest, event.value.mod_revision)))
+                        yield WatchEvent(
+                            event_type, wrap_as_fields(decode_parts(metadata, status, rest, event.value.mod_revision))
+                        )
                     await subscription.credit(1)
-                case Open() as postponed:
+                case OpenWatch() as postponed:
                     ref.tell_nowait(postponed)
                 case failure:
                     raise failure

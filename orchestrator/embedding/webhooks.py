@@ -11,9 +11,9 @@ import weakref
 from pathlib import Path
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.certs import make_ca, make_serving
+from orchestrator.apiserver.certs import make_ca, make_serving_cert
 from orchestrator.daemon.ports import free_port
-from orchestrator.embedding.door import HOST, IN_MEMORY, first_writable
+from orchestrator.embedding.door import HOST, RAM_DIRECTORIES, first_writable
 
 
 class WebhookServing:
@@ -25,20 +25,20 @@ class WebhookServing:
     def __init__(self, port: int = 0) -> None:
         self.host = HOST
         self.port = port or free_port()
-        folder = Path(tempfile.mkdtemp(prefix="podium-webhooks-", dir=first_writable(IN_MEMORY)))
+        folder = Path(tempfile.mkdtemp(prefix="podium-webhooks-", dir=first_writable(RAM_DIRECTORIES)))
         weakref.finalize(self, shutil.rmtree, folder, ignore_errors=True)
         now = datetime.datetime.now(datetime.UTC)
         authority = make_ca(now, "podium-webhooks")
-        make_serving(authority, now, (HOST, "localhost")).save(folder, "webhooks")
+        make_serving_cert(authority, now, (HOST, "localhost")).save(folder, "webhooks")
         self.certfile, self.keyfile = folder / "webhooks.crt", folder / "webhooks.key"
         self.cafile = folder / "ca.crt"
         self.cafile.write_bytes(authority.certificate)
 
     def context(self) -> ssl.SSLContext:
         """The TLS context for the server."""
-        made = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        made.load_cert_chain(self.certfile, self.keyfile)
-        return made
+        tls_context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls_context.load_cert_chain(self.certfile, self.keyfile)
+        return tls_context
 
     def client_config(self, path: str = "") -> Object:
         """The ``clientConfig`` of a webhook that is served at ``path``."""

@@ -9,20 +9,20 @@ import aiohttp
 from aiohttp import web
 from multidict import CIMultiDict
 
-from orchestrator.forwarding.switched import join
+from orchestrator.forwarding.switched import splice_connections
 
-AUTOMATIC = ("Accept", "Accept-Encoding", "Content-Type", "User-Agent")
+AUTO_HEADERS = ("Accept", "Accept-Encoding", "Content-Type", "User-Agent")
 """Headers that aiohttp would add to a request without them."""
 MAX_HEADER_BYTES = 64 * 1024
 """Maximum size of a header line of a response."""
 
-Handle = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
+RequestHandler = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
 
 
-def ignoring_departures(handle: Handle) -> Handle:
+def ignore_disconnects(handle: RequestHandler) -> RequestHandler:
     """Wrap ``handle`` so that aiohttp logs no error when a client disconnects before the response ends."""
 
-    async def served(request: web.BaseRequest) -> web.StreamResponse:
+    async def handle_request(request: web.BaseRequest) -> web.StreamResponse:
         try:
             return await handle(request)
         except ConnectionError:
@@ -30,7 +30,7 @@ def ignoring_departures(handle: Handle) -> Handle:
                 raise
             return web.Response()  # nobody receives it
 
-    return served
+    return handle_request
 
 
 def make_session(connect_seconds: float, **pool: Any) -> aiohttp.ClientSession:
@@ -45,19 +45,19 @@ def make_session(connect_seconds: float, **pool: Any) -> aiohttp.ClientSession:
     )
 
 
-async def invite_body(request: web.BaseRequest) -> None:
+async def send_100_continue(request: web.BaseRequest) -> None:
     """Send ``100 Continue`` if the client waits for it before sending the request body."""
     if request.headers.get("Expect", "").lower() == "100-continue" and request.transport is not None:
         request.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
 
 
-async def switch(
+async def tunnel_upgrade(
     request: web.BaseRequest, response: aiohttp.ClientResponse, headers: CIMultiDict[str]
 ) -> web.StreamResponse:
     """Connect the client with the backend, which has accepted an upgrade, until one of them closes."""
     assert response.connection is not None, "the backend has kept its connection open"
-    made = web.StreamResponse(status=response.status, reason=response.reason, headers=headers)
-    made.force_close()
-    await made.prepare(request)
-    await join(request.protocol, response.connection.protocol)
-    return made
+    client_response = web.StreamResponse(status=response.status, reason=response.reason, headers=headers)
+    client_response.force_close()
+    await client_response.prepare(request)
+    await splice_connections(request.protocol, response.connection.protocol)
+    return client_response

@@ -9,83 +9,86 @@ from typing import TYPE_CHECKING, Any, cast
 
 from aiohttp import web
 
-from orchestrator.forwarding.http import Handle, ignoring_departures
+from orchestrator.forwarding.http import RequestHandler, ignore_disconnects
 
 if TYPE_CHECKING:
     from orchestrator.forwarding.http2.server import ServerConnection
 
-PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+HTTP2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 """The first bytes of a connection that speaks HTTP/2 without TLS (RFC 9113, section 3.4)."""
-PROTOCOLS = ["h2", "http/1.1"]
+ALPN_PROTOCOLS = ["h2", "http/1.1"]
 """The ALPN protocol names, for ``SSLContext.set_alpn_protocols``."""
 
 
-class Server(web.Server):
+class DualProtocolServer(web.Server):
     """Calls ``handle`` with each request, whatever protocol it came by."""
 
-    def __init__(self, handle: Handle) -> None:
-        super().__init__(ignoring_departures(handle), access_log=None, handler_cancellation=True)
+    def __init__(self, handle: RequestHandler) -> None:
+        super().__init__(ignore_disconnects(handle), access_log=None, handler_cancellation=True)
         self._handle = handle
-        self._silent: set[Door] = set()
+        self._undetected: set[ProtocolDetector] = set()
         """Connections that have sent nothing yet."""
-        self._http2: set[ServerConnection] = set()
+        self._http2_connections: set[ServerConnection] = set()
 
     def __call__(self) -> Any:
-        return Door(self, self._silent)
+        return ProtocolDetector(self, self._undetected)
 
-    def protocol(self, *, http2: bool) -> asyncio.Protocol:
+    def create_protocol(self, *, http2: bool) -> asyncio.Protocol:
         if not http2:
             return super().__call__()
         from orchestrator.forwarding.http2.server import ServerConnection  # most clients speak HTTP/1.1
 
-        return ServerConnection(self._handle, self._http2)
+        return ServerConnection(self._handle, self._http2_connections)
 
-    def renew(self, contexts: Collection[ssl.SSLContext]) -> None:
+    def drain_stale_tls_connections(self, contexts: Collection[ssl.SSLContext]) -> None:
         """Ask HTTP/2 clients to reconnect if the TLS context of their connection is no longer in ``contexts``."""
-        for one in self._http2:
-            held = one.transport.get_extra_info("ssl_object")
-            if held is not None and held.context not in contexts:
-                one.leave()
+        for connection in self._http2_connections:
+            ssl_object = connection.transport.get_extra_info("ssl_object")
+            if ssl_object is not None and ssl_object.context not in contexts:
+                connection.start_draining()
 
     def pre_shutdown(self) -> None:
         super().pre_shutdown()
-        for door in self._silent:
-            door.transport.close()
-        for one in self._http2:
-            one.leave()
+        for detector in self._undetected:
+            detector.transport.close()
+        for connection in self._http2_connections:
+            connection.start_draining()
 
     async def shutdown(self, timeout: float | None = None) -> None:
-        await asyncio.gather(super().shutdown(timeout), *(one.finish(timeout or 0) for one in self._http2))
+        await asyncio.gather(
+            super().shutdown(timeout),
+            *(connection.drain_and_close(timeout or 0) for connection in self._http2_connections),
+        )
 
 
-class Door(asyncio.Protocol):
+class ProtocolDetector(asyncio.Protocol):
     """Detects whether a new connection speaks HTTP/1.1 or HTTP/2, and hands it to the matching asyncio protocol."""
 
-    def __init__(self, server: Server, silent: set[Door]) -> None:
+    def __init__(self, server: DualProtocolServer, undetected: set[ProtocolDetector]) -> None:
         self._server = server
-        self._silent = silent
-        self._early = b""
+        self._undetected = undetected
+        self._first_bytes = b""
         self.transport: asyncio.Transport
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)
-        secured = self.transport.get_extra_info("ssl_object")
-        if secured is None:
-            self._silent.add(self)
+        ssl_object = self.transport.get_extra_info("ssl_object")
+        if ssl_object is None:
+            self._undetected.add(self)
         else:
-            self._enter(http2=secured.selected_alpn_protocol() == "h2")
+            self._switch_protocol(http2=ssl_object.selected_alpn_protocol() == "h2")
 
     def data_received(self, data: bytes) -> None:
-        self._early += data
-        if len(self._early) >= len(PREFACE) or not PREFACE.startswith(self._early):
-            self._silent.discard(self)
-            self._enter(http2=self._early.startswith(PREFACE)).data_received(self._early)
+        self._first_bytes += data
+        if len(self._first_bytes) >= len(HTTP2_PREFACE) or not HTTP2_PREFACE.startswith(self._first_bytes):
+            self._undetected.discard(self)
+            self._switch_protocol(http2=self._first_bytes.startswith(HTTP2_PREFACE)).data_received(self._first_bytes)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self._silent.discard(self)
+        self._undetected.discard(self)
 
-    def _enter(self, *, http2: bool) -> asyncio.Protocol:
-        protocol = self._server.protocol(http2=http2)
+    def _switch_protocol(self, *, http2: bool) -> asyncio.Protocol:
+        protocol = self._server.create_protocol(http2=http2)
         self.transport.set_protocol(protocol)
         protocol.connection_made(self.transport)
         return protocol

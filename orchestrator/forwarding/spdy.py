@@ -19,7 +19,7 @@ MAX_FRAME_BYTES = 16 * 1024 * 1024
 """The length field of a frame has 24 bits."""
 MAX_HEADERS = 256
 
-_NAMES = (
+_DICTIONARY_NAMES = (
     "options head post put delete trace accept accept-charset accept-encoding accept-language accept-ranges age allow "
     "authorization cache-control connection content-base content-encoding content-language content-length "
     "content-location content-md5 content-range content-type date etag expect expires from host if-match "
@@ -27,9 +27,9 @@ _NAMES = (
     "proxy-authenticate proxy-authorization range referer retry-after server te trailer transfer-encoding upgrade "
     "user-agent vary via warning www-authenticate method get status"
 )
-_LATER = ("200 OK", "version", "HTTP/1.1", "url", "public", "set-cookie", "keep-alive", "origin")
-_WORDS = (*_NAMES.split(), *_LATER)
-_TAIL = (
+_DICTIONARY_EXTRA = ("200 OK", "version", "HTTP/1.1", "url", "public", "set-cookie", "keep-alive", "origin")
+_DICTIONARY_ENTRIES = (*_DICTIONARY_NAMES.split(), *_DICTIONARY_EXTRA)
+_DICTIONARY_TAIL = (
     "100101201202205206300302303304305306307402405406407408409410411412413414415416417502504505203 Non-Authoritative "
     "Information204 No Content301 Moved Permanently400 Bad Request401 Unauthorized403 Forbidden404 Not Found500 "
     "Internal Server Error501 Not Implemented503 Service UnavailableJan Feb Mar Apr May Jun Jul Aug Sept Oct Nov Dec "
@@ -37,7 +37,9 @@ _TAIL = (
     "application/xhtml+xml,text/plain,text/javascript,publicprivatemax-age=gzip,deflate,sdchcharset=utf-8"
     "charset=iso-8859-1,utf-,*,enq=0."
 )
-DICTIONARY = b"".join(struct.pack(">I", len(word)) + word.encode() for word in _WORDS) + _TAIL.encode()
+DICTIONARY = (
+    b"".join(struct.pack(">I", len(word)) + word.encode() for word in _DICTIONARY_ENTRIES) + _DICTIONARY_TAIL.encode()
+)
 
 
 class SpdyError(Exception):
@@ -52,7 +54,7 @@ class StreamOpened:
 
 
 @dataclass(frozen=True, slots=True)
-class Data:
+class DataReceived:
     stream: int
     data: bytes
     ended: bool
@@ -64,21 +66,21 @@ class StreamReset:
 
 
 @dataclass(frozen=True, slots=True)
-class Pinged:
+class PingReceived:
     """A ping; the reply is the same frame."""
 
     frame: bytes
 
 
 @dataclass(frozen=True, slots=True)
-class GoneAway:
+class GoAwayReceived:
     """The peer will open no more streams."""
 
 
-Event = StreamOpened | Data | StreamReset | Pinged | GoneAway
+SpdyEvent = StreamOpened | DataReceived | StreamReset | PingReceived | GoAwayReceived
 
 
-class Connection:
+class SpdyConnection:
     """One side of a SPDY connection. The streams of clients have odd numbers."""
 
     def __init__(self) -> None:
@@ -86,88 +88,88 @@ class Connection:
         self._inflate = zlib.decompressobj(zdict=DICTIONARY)
         self._deflate = zlib.compressobj(zdict=DICTIONARY)
 
-    def receive(self, data: bytes) -> list[Event]:
+    def receive(self, data: bytes) -> list[SpdyEvent]:
         """Buffer data and return the events of all complete frames. Raises ``SpdyError``."""
         self._buffer += data
-        events: list[Event] = []
+        events: list[SpdyEvent] = []
         while len(self._buffer) >= 8:
             length = int.from_bytes(self._buffer[5:8], "big")
             if len(self._buffer) < 8 + length:
                 break
             frame = bytes(self._buffer[: 8 + length])
             del self._buffer[: 8 + length]
-            event = self._control(frame) if frame[0] & 0x80 else self._data(frame)
+            event = self._parse_control_frame(frame) if frame[0] & 0x80 else self._parse_data_frame(frame)
             if event is not None:
                 events.append(event)
         return events
 
-    def _data(self, frame: bytes) -> Event:
+    def _parse_data_frame(self, frame: bytes) -> SpdyEvent:
         stream = int.from_bytes(frame[:4], "big") & 0x7FFFFFFF
-        return Data(stream, frame[8:], bool(frame[4] & FIN))
+        return DataReceived(stream, frame[8:], bool(frame[4] & FIN))
 
-    def _control(self, frame: bytes) -> Event | None:
+    def _parse_control_frame(self, frame: bytes) -> SpdyEvent | None:
         version, kind = struct.unpack_from(">HH", frame)
         if version & 0x7FFF != VERSION:
             raise SpdyError(f"expected SPDY version {VERSION}, found {version & 0x7FFF}")
         payload = frame[8:]
         if kind == SYN_STREAM:
             stream = int.from_bytes(payload[:4], "big") & 0x7FFFFFFF
-            return StreamOpened(stream, self._headers(payload[10:]), bool(frame[4] & FIN))
+            return StreamOpened(stream, self._decode_headers(payload[10:]), bool(frame[4] & FIN))
         if kind == RST_STREAM:
             return StreamReset(int.from_bytes(payload[:4], "big") & 0x7FFFFFFF)
         if kind in (HEADERS, SYN_REPLY):
-            self._headers(payload[4:])  # All header blocks in one direction share one zlib stream.
+            self._decode_headers(payload[4:])  # All header blocks in one direction share one zlib stream.
             return None
         if kind == PING:
-            return Pinged(frame)
-        return GoneAway() if kind == GOAWAY else None
+            return PingReceived(frame)
+        return GoAwayReceived() if kind == GOAWAY else None
 
-    def _headers(self, block: bytes) -> dict[str, str]:
+    def _decode_headers(self, block: bytes) -> dict[str, str]:
         try:
             text = self._inflate.decompress(block, MAX_FRAME_BYTES)
             (count,) = struct.unpack_from(">I", text)
             if count > MAX_HEADERS:
                 raise SpdyError(f"expected at most {MAX_HEADERS} headers, found {count}")
             headers: dict[str, str] = {}
-            at = 4
+            offset = 4
             for _ in range(count):
-                name, at = _counted(text, at)
-                value, at = _counted(text, at)
+                name, offset = _read_prefixed_string(text, offset)
+                value, offset = _read_prefixed_string(text, offset)
                 headers[name.lower()] = value
-        except (zlib.error, struct.error, UnicodeDecodeError) as wrong:
-            raise SpdyError(f"a header block that cannot be read: {wrong}") from wrong
+        except (zlib.error, struct.error, UnicodeDecodeError) as error:
+            raise SpdyError(f"a header block that cannot be read: {error}") from error
         return headers
 
-    def open(self, stream: int, headers: Mapping[str, str]) -> bytes:
+    def syn_stream_frame(self, stream: int, headers: Mapping[str, str]) -> bytes:
         """The frame that opens a stream."""
-        return _frame(SYN_STREAM, 0, struct.pack(">IIH", stream, 0, 0) + self._block(headers))
+        return _build_control_frame(SYN_STREAM, 0, struct.pack(">IIH", stream, 0, 0) + self._encode_headers(headers))
 
-    def reply(self, stream: int) -> bytes:
+    def syn_reply_frame(self, stream: int) -> bytes:
         """The frame that accepts a stream."""
-        return _frame(SYN_REPLY, 0, struct.pack(">I", stream) + self._block({}))
+        return _build_control_frame(SYN_REPLY, 0, struct.pack(">I", stream) + self._encode_headers({}))
 
-    def _block(self, headers: Mapping[str, str]) -> bytes:
-        words = (word.encode() for pair in headers.items() for word in pair)
-        text = struct.pack(">I", len(headers)) + b"".join(struct.pack(">I", len(word)) + word for word in words)
+    def _encode_headers(self, headers: Mapping[str, str]) -> bytes:
+        strings = (string.encode() for pair in headers.items() for string in pair)
+        text = struct.pack(">I", len(headers)) + b"".join(struct.pack(">I", len(string)) + string for string in strings)
         return self._deflate.compress(text) + self._deflate.flush(zlib.Z_SYNC_FLUSH)
 
-    def data(self, stream: int, data: bytes, *, last: bool = False) -> bytes:
+    def data_frame(self, stream: int, data: bytes, *, last: bool = False) -> bytes:
         return struct.pack(">I", stream) + bytes((FIN if last else 0,)) + len(data).to_bytes(3, "big") + data
 
-    def reset(self, stream: int) -> bytes:
-        return _frame(RST_STREAM, 0, struct.pack(">II", stream, CANCEL))
+    def reset_frame(self, stream: int) -> bytes:
+        return _build_control_frame(RST_STREAM, 0, struct.pack(">II", stream, CANCEL))
 
-    def window(self, stream: int, size: int) -> bytes:
-        return _frame(WINDOW_UPDATE, 0, struct.pack(">II", stream, size))
+    def window_update_frame(self, stream: int, size: int) -> bytes:
+        return _build_control_frame(WINDOW_UPDATE, 0, struct.pack(">II", stream, size))
 
 
-def _counted(text: bytes, at: int) -> tuple[str, int]:
-    (size,) = struct.unpack_from(">I", text, at)
-    end = at + 4 + size
+def _read_prefixed_string(text: bytes, offset: int) -> tuple[str, int]:
+    (size,) = struct.unpack_from(">I", text, offset)
+    end = offset + 4 + size
     if end > len(text):
         raise SpdyError("a header is longer than its block")
-    return text[at + 4 : end].decode(), end
+    return text[offset + 4 : end].decode(), end
 
 
-def _frame(kind: int, flags: int, payload: bytes) -> bytes:
+def _build_control_frame(kind: int, flags: int, payload: bytes) -> bytes:
     return struct.pack(">HH", 0x8000 | VERSION, kind) + bytes((flags,)) + len(payload).to_bytes(3, "big") + payload

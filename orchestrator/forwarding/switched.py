@@ -9,15 +9,15 @@ BUFFER_BYTES = 64 * 1024
 """Size of a read, and of the data buffered per direction before reading pauses."""
 
 
-class Taken(asyncio.StreamReaderProtocol):
-    """Reads and writes a connection in place of aiohttp's protocol, until ``give_back``."""
+class HijackedConnection(asyncio.StreamReaderProtocol):
+    """Reads and writes a connection in place of aiohttp's protocol, until ``restore_and_close``."""
 
     def __init__(self, transport: asyncio.Transport, before: Any) -> None:
         loop = asyncio.get_running_loop()
         self.reader = asyncio.StreamReader(BUFFER_BYTES, loop)
         super().__init__(self.reader, loop=loop)
-        self._before = before
-        self._taken = transport
+        self._original_protocol = before
+        self._hijacked_transport = transport
         self._is_lost = False
         transport.set_protocol(self)
         self.connection_made(transport)
@@ -27,15 +27,15 @@ class Taken(asyncio.StreamReaderProtocol):
         self._is_lost = True
         super().connection_lost(exc)
 
-    def give_back(self) -> None:
+    def restore_and_close(self) -> None:
         """Close the connection. aiohttp's protocol is notified, because it releases what belongs to the connection."""
-        self._taken.set_protocol(self._before)
-        self._taken.close()
+        self._hijacked_transport.set_protocol(self._original_protocol)
+        self._hijacked_transport.close()
         if self._is_lost:
-            self._before.connection_lost(None)
+            self._original_protocol.connection_lost(None)
 
 
-class Early:
+class EarlyDataCollector:
     """Receives what aiohttp has read after the end of the headers. It has the interface of aiohttp's parsers."""
 
     def __init__(self) -> None:
@@ -46,22 +46,26 @@ class Early:
         return False, b""
 
     def feed_eof(self) -> None:
-        """Does nothing, but aiohttp's parser interface requires it. ``Taken`` detects the end of the connection."""
+        """Does nothing, but aiohttp's parser interface requires it. ``HijackedConnection`` detects the end of the
+        connection."""
 
 
-async def join(client: Any, backend: Any) -> None:
+async def splice_connections(client: Any, backend: Any) -> None:
     """Copy bytes between two connections until one side closes. Takes aiohttp's protocols of both and closes them."""
-    from_client, from_backend = Early(), Early()
+    from_client, from_backend = EarlyDataCollector(), EarlyDataCollector()
     client.set_parser(from_client)
     backend.set_parser(from_backend, None)
     if client.transport is None or backend.transport is None:
         return
-    near, far = Taken(client.transport, client), Taken(backend.transport, backend)
-    near.writer.write(bytes(from_backend.data))
-    far.writer.write(bytes(from_client.data))
+    client_side, backend_side = (
+        HijackedConnection(client.transport, client),
+        HijackedConnection(backend.transport, backend),
+    )
+    client_side.writer.write(bytes(from_backend.data))
+    backend_side.writer.write(bytes(from_client.data))
     copies = [
-        asyncio.create_task(_copy(near.reader, far.writer), name="proxy input"),
-        asyncio.create_task(_copy(far.reader, near.writer), name="proxy output"),
+        asyncio.create_task(_copy_stream(client_side.reader, backend_side.writer), name="proxy input"),
+        asyncio.create_task(_copy_stream(backend_side.reader, client_side.writer), name="proxy output"),
     ]
     try:
         await asyncio.wait(copies, return_when=asyncio.FIRST_COMPLETED)
@@ -69,11 +73,11 @@ async def join(client: Any, backend: Any) -> None:
         for copy in copies:
             copy.cancel()
         await asyncio.gather(*copies, return_exceptions=True)
-        far.give_back()
-        near.give_back()
+        backend_side.restore_and_close()
+        client_side.restore_and_close()
 
 
-async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def _copy_stream(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     while data := await reader.read(BUFFER_BYTES):
         writer.write(data)
         await writer.drain()

@@ -5,12 +5,12 @@ of a LoadBalancer Service, whose endpoint is a port at which the router listens 
 
 | module, in reading order | contents |
 |---|---|
-| ``facts`` | what the other modules look up, and which references to other namespaces are granted |
+| ``cluster_info`` | what the other modules look up, and which references to other namespaces are granted |
 | ``listeners`` | pure: which listeners of a Gateway are valid, and why not |
 | ``attachment`` | pure: which routes attach to which listeners, and why not |
 | ``matching`` | pure: the rule for a request |
 | ``filters`` | pure: redirects, rewritten paths and changed headers |
 | ``status`` | pure: the conditions that tell all this |
-| ``entrance`` | the servers of one Gateway, its Service and EndpointSlice |
+| ``servers`` | the servers of one Gateway, its Service and EndpointSlice |
 | ``router`` | the actor: watches the objects and serves the requests |
 """

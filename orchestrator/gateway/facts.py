@@ -10,7 +10,7 @@ from orchestrator.apimachinery.encoded import Object
 GROUP = "gateway.networking.k8s.io"
 
 
-class Reference(NamedTuple):
+class ObjectReference(NamedTuple):
     """An object that another one names. ``group`` "" is the core group."""
 
     group: str
@@ -19,14 +19,14 @@ class Reference(NamedTuple):
     name: str
 
 
-def reference(source: Object, namespace: str, kind: str) -> Reference:
+def parse_reference(source: Object, namespace: str, kind: str) -> ObjectReference:
     """Parse an object reference in a spec. ``kind`` and ``namespace`` are the defaults for omitted fields."""
-    return Reference(
+    return ObjectReference(
         source.get("group") or "", source.get("kind") or kind, source.get("namespace") or namespace, source["name"]
     )
 
 
-class Grants:
+class ReferenceGrants:
     """The ReferenceGrants of the cluster."""
 
     def __init__(self, grants: Iterable[Object]) -> None:
@@ -34,23 +34,26 @@ class Grants:
         for grant in grants:
             self._granted.setdefault(grant["metadata"]["namespace"], []).append(grant["spec"])
 
-    def allow(self, kind: str, namespace: str, to: Reference) -> bool:
+    def allows(self, kind: str, namespace: str, to: ObjectReference) -> bool:
         """Whether a Gateway or route (``kind``) of ``namespace`` may refer to ``to``."""
         if namespace == to.namespace:
             return True
         return any(
-            any((one["group"], one["kind"], one["namespace"]) == (GROUP, kind, namespace) for one in spec["from"])
+            any(
+                (source["group"], source["kind"], source["namespace"]) == (GROUP, kind, namespace)
+                for source in spec["from"]
+            )
             and any(
-                ((one.get("group") or ""), one["kind"]) == (to.group, to.kind)
-                and one.get("name") in (None, "", to.name)
-                for one in spec["to"]
+                ((target.get("group") or ""), target["kind"]) == (to.group, to.kind)
+                and target.get("name") in (None, "", to.name)
+                for target in spec["to"]
             )
             for spec in self._granted.get(to.namespace, ())
         )
 
 
-class Facts(NamedTuple):
-    grants: Grants
+class ClusterInfo(NamedTuple):
+    grants: ReferenceGrants
     service: Callable[[str, str], Object | None]
     """Finds a Service by its namespace and name."""
     secret: Callable[[str, str], str]

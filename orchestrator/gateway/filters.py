@@ -9,7 +9,7 @@ from multidict import CIMultiDict
 
 from orchestrator.apimachinery.encoded import Object
 
-WELL_KNOWN = {"http": 80, "https": 443}
+DEFAULT_PORTS = {"http": 80, "https": 443}
 
 
 class Redirect(NamedTuple):
@@ -17,62 +17,64 @@ class Redirect(NamedTuple):
     location: str
 
 
-def redirect(filters: Iterable[Object], scheme: str, port: int, host: str, target: str, prefix: str) -> Redirect | None:
-    """The answer of a RequestRedirect. ``port`` is that of the listener, ``target`` the path with its query."""
-    for each in filters:
-        if each["type"] != "RequestRedirect":
+def build_redirect(
+    filters: Iterable[Object], scheme: str, port: int, host: str, target: str, prefix: str
+) -> Redirect | None:
+    """The response of a RequestRedirect. ``port`` is that of the listener, ``target`` the path with its query."""
+    for route_filter in filters:
+        if route_filter["type"] != "RequestRedirect":
             continue
-        wanted = each["requestRedirect"]
-        new_scheme = wanted.get("scheme") or scheme
-        new_port = wanted.get("port") or (WELL_KNOWN[new_scheme] if wanted.get("scheme") else port)
-        name = wanted.get("hostname") or host
+        config = route_filter["requestRedirect"]
+        new_scheme = config.get("scheme") or scheme
+        new_port = config.get("port") or (DEFAULT_PORTS[new_scheme] if config.get("scheme") else port)
+        name = config.get("hostname") or host
         name = f"[{name}]" if ":" in name else name
-        place = name if WELL_KNOWN.get(new_scheme) == new_port else f"{name}:{new_port}"
-        path = _replaced(target, wanted.get("path"), prefix)
-        return Redirect(wanted.get("statusCode") or 302, f"{new_scheme}://{place}{path}")
+        authority = name if DEFAULT_PORTS.get(new_scheme) == new_port else f"{name}:{new_port}"
+        path = _apply_path_modifier(target, config.get("path"), prefix)
+        return Redirect(config.get("statusCode") or 302, f"{new_scheme}://{authority}{path}")
     return None
 
 
-class Rewrite(NamedTuple):
+class RewrittenUrl(NamedTuple):
     """The result of rewriting a URL. ``target`` is the path with its query; an empty ``host`` keeps the Host header."""
 
     target: str
     host: str
 
 
-def rewrite(filters: Iterable[Object], target: str, prefix: str) -> Rewrite:
+def rewrite_url(filters: Iterable[Object], target: str, prefix: str) -> RewrittenUrl:
     host = ""
-    for each in filters:
-        if each["type"] == "URLRewrite":
-            wanted = each["urlRewrite"]
-            host = wanted.get("hostname") or host
-            target = _replaced(target, wanted.get("path"), prefix)
-    return Rewrite(target, host)
+    for route_filter in filters:
+        if route_filter["type"] == "URLRewrite":
+            config = route_filter["urlRewrite"]
+            host = config.get("hostname") or host
+            target = _apply_path_modifier(target, config.get("path"), prefix)
+    return RewrittenUrl(target, host)
 
 
-def _replaced(target: str, path: Object | None, prefix: str) -> str:
+def _apply_path_modifier(target: str, path: Object | None, prefix: str) -> str:
     """Applies the path modifier ``path`` to ``target``: it replaces the whole path or only the matched ``prefix``."""
     if path is None:
         return target
-    old, mark, query = target.partition("?")
+    old, separator, query = target.partition("?")
     if path["type"] == "ReplaceFullPath":
-        return (path.get("replaceFullPath") or "/") + mark + query
+        return (path.get("replaceFullPath") or "/") + separator + query
     rest = old[len(prefix.rstrip("/")) :]
     new = (path.get("replacePrefixMatch") or "").rstrip("/") + rest
-    return (new if new.startswith("/") else f"/{new}") + mark + query
+    return (new if new.startswith("/") else f"/{new}") + separator + query
 
 
 def change_headers(kind: str, filters: Sequence[Object], headers: CIMultiDict[str]) -> None:
     """Apply the filters of ``kind``: RequestHeaderModifier or ResponseHeaderModifier."""
     field = kind[0].lower() + kind[1:]
-    for each in filters:
-        if each["type"] != kind:
+    for route_filter in filters:
+        if route_filter["type"] != kind:
             continue
-        wanted = each[field]
-        for one in wanted.get("set") or ():
-            headers[one["name"]] = one["value"]
-        for one in wanted.get("add") or ():
-            held = headers.get(one["name"])
-            headers[one["name"]] = one["value"] if held is None else f"{held},{one['value']}"
-        for name in wanted.get("remove") or ():
+        config = route_filter[field]
+        for header in config.get("set") or ():
+            headers[header["name"]] = header["value"]
+        for header in config.get("add") or ():
+            existing = headers.get(header["name"])
+            headers[header["name"]] = header["value"] if existing is None else f"{existing},{header['value']}"
+        for name in config.get("remove") or ():
             headers.popall(name, None)

@@ -8,31 +8,31 @@ from typing import NamedTuple
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import from_label_selector
-from orchestrator.gateway.facts import GROUP, Facts, reference
+from orchestrator.gateway.facts import GROUP, ClusterInfo, parse_reference
 
 HTTP_ROUTES = ("HTTPRoute", "GRPCRoute")
-ROUTES = {"HTTP": HTTP_ROUTES, "HTTPS": HTTP_ROUTES, "TLS": ("TLSRoute",), "TCP": ("TCPRoute",)}
+ROUTE_KINDS_BY_PROTOCOL = {"HTTP": HTTP_ROUTES, "HTTPS": HTTP_ROUTES, "TLS": ("TLSRoute",), "TCP": ("TCPRoute",)}
 """The kinds of routes that a protocol can have."""
 TERMINATE, PASSTHROUGH = "Terminate", "Passthrough"
 """Whether the Gateway or the backend terminates TLS."""
 
 
-class Fault(NamedTuple):
+class ConditionError(NamedTuple):
     """The reason and message of a status condition that reports a problem."""
 
     reason: str
     message: str
 
 
-class Listener(NamedTuple):
-    """A listener and its validation errors. Each ``Fault`` field is None if there is no such error."""
+class GatewayListener(NamedTuple):
+    """A listener and its validation errors. Each ``ConditionError`` field is None if there is no such error."""
 
     spec: Object
     kinds: tuple[str, ...]
     """The kinds of routes that may attach."""
-    unaccepted: Fault | None
-    conflict: Fault | None
-    unresolved: Fault | None
+    unaccepted: ConditionError | None
+    conflict: ConditionError | None
+    unresolved: ConditionError | None
     certificates: tuple[tuple[str, str], ...] = ()
     """The namespace and name of each Secret with a TLS certificate of the listener."""
 
@@ -51,11 +51,11 @@ class Listener(NamedTuple):
     @property
     def is_secure(self) -> bool:
         """Whether the Gateway terminates TLS."""
-        return self.spec["protocol"] == "HTTPS" or mode_of(self.spec) == TERMINATE
+        return self.spec["protocol"] == "HTTPS" or tls_mode(self.spec) == TERMINATE
 
     @property
     def passes_tls(self) -> bool:
-        return mode_of(self.spec) == PASSTHROUGH
+        return tls_mode(self.spec) == PASSTHROUGH
 
     @property
     def hostname(self) -> str:
@@ -63,78 +63,91 @@ class Listener(NamedTuple):
         return str(self.spec.get("hostname") or "").lower()
 
     @property
-    def serves(self) -> bool:
+    def is_served(self) -> bool:
         return self.unaccepted is None and self.conflict is None and self.unresolved is None
 
 
-def mode_of(spec: Object) -> str:
-    """``tls.mode`` of a listener with the protocol TLS; "" for others."""
+def tls_mode(spec: Object) -> str:
+    """The ``tls.mode`` of a listener with the protocol TLS; "" for others."""
     return str((spec.get("tls") or {}).get("mode") or TERMINATE) if spec["protocol"] == "TLS" else ""
 
 
-def listeners_of(gateway: Object, facts: Facts) -> list[Listener]:
+def validate_listeners(gateway: Object, info: ClusterInfo) -> list[GatewayListener]:
     specs: Sequence[Object] = gateway["spec"].get("listeners") or ()
-    places = Counter((one["port"], (one.get("hostname") or "").lower()) for one in specs)
+    port_host_counts = Counter((spec["port"], (spec.get("hostname") or "").lower()) for spec in specs)
     namespace = gateway["metadata"]["namespace"]
-    return [_listener(spec, specs, places, namespace, facts) for spec in specs]
+    return [_validate_listener(spec, specs, port_host_counts, namespace, info) for spec in specs]
 
 
-def _listener(
-    spec: Object, specs: Sequence[Object], places: Counter[tuple[int, str]], namespace: str, facts: Facts
-) -> Listener:
+def _validate_listener(
+    spec: Object, specs: Sequence[Object], port_host_counts: Counter[tuple[int, str]], namespace: str, info: ClusterInfo
+) -> GatewayListener:
     protocol = spec["protocol"]
-    supported = [kind for kind in ROUTES.get(protocol, ()) if kind in facts.kinds]
+    supported = [kind for kind in ROUTE_KINDS_BY_PROTOCOL.get(protocol, ()) if kind in info.kinds]
     if not supported:
-        text = f"expected protocol {', '.join(ROUTES)} with the definition of its routes, found {protocol}"
-        return Listener(spec, (), Fault("UnsupportedProtocol", text), None, None)
-    if any(other["port"] == spec["port"] and mode_of(other) != mode_of(spec) for other in specs if protocol == "TLS"):
+        text = (
+            f"expected protocol {', '.join(ROUTE_KINDS_BY_PROTOCOL)} with the definition of its routes, "
+            f"found {protocol}"
+        )
+        return GatewayListener(spec, (), ConditionError("UnsupportedProtocol", text), None, None)
+    if any(other["port"] == spec["port"] and tls_mode(other) != tls_mode(spec) for other in specs if protocol == "TLS"):
         text = f"another listener of port {spec['port']} has another TLS mode"
-        return Listener(spec, (), Fault("ProtocolConflict", text), None, None)
+        return GatewayListener(spec, (), ConditionError("ProtocolConflict", text), None, None)
     conflict = None
     if any(other["port"] == spec["port"] and other["protocol"] != protocol for other in specs):
-        conflict = Fault("ProtocolConflict", f"another listener uses port {spec['port']} with another protocol")
-    elif places[spec["port"], (spec.get("hostname") or "").lower()] > 1:
-        conflict = Fault("HostnameConflict", f"another listener has the same port {spec['port']} and hostname")
-    named = (spec.get("allowedRoutes") or {}).get("kinds") or [{"kind": kind} for kind in supported]
-    allowed = [one["kind"] for one in named if (one.get("group") or GROUP) == GROUP and one["kind"] in supported]
+        conflict = ConditionError(
+            "ProtocolConflict", f"another listener uses port {spec['port']} with another protocol"
+        )
+    elif port_host_counts[spec["port"], (spec.get("hostname") or "").lower()] > 1:
+        conflict = ConditionError("HostnameConflict", f"another listener has the same port {spec['port']} and hostname")
+    declared_kinds = (spec.get("allowedRoutes") or {}).get("kinds") or [{"kind": kind} for kind in supported]
+    allowed = [
+        route_kind["kind"]
+        for route_kind in declared_kinds
+        if (route_kind.get("group") or GROUP) == GROUP and route_kind["kind"] in supported
+    ]
     unresolved = None
-    if len(allowed) < len(named):
-        text = f"expected {' or '.join(supported)}, found {', '.join(one['kind'] for one in named)}"
-        unresolved = Fault("InvalidRouteKinds", text)
+    if len(allowed) < len(declared_kinds):
+        text = (
+            f"expected {' or '.join(supported)}, found {', '.join(route_kind['kind'] for route_kind in declared_kinds)}"
+        )
+        unresolved = ConditionError("InvalidRouteKinds", text)
     certificates: tuple[tuple[str, str], ...] = ()
-    if protocol == "HTTPS" or mode_of(spec) == TERMINATE:
-        found, certificates = _certificates(spec, namespace, facts)
-        unresolved = unresolved or found
-    return Listener(spec, tuple(allowed), None, conflict, unresolved, certificates)
+    if protocol == "HTTPS" or tls_mode(spec) == TERMINATE:
+        certificate_error, certificates = _resolve_certificate_refs(spec, namespace, info)
+        unresolved = unresolved or certificate_error
+    return GatewayListener(spec, tuple(allowed), None, conflict, unresolved, certificates)
 
 
-def _certificates(spec: Object, namespace: str, facts: Facts) -> tuple[Fault | None, tuple[tuple[str, str], ...]]:
+def _resolve_certificate_refs(
+    spec: Object, namespace: str, info: ClusterInfo
+) -> tuple[ConditionError | None, tuple[tuple[str, str], ...]]:
     tls = spec.get("tls") or {}
     if tls.get("mode", "Terminate") != "Terminate" or not tls.get("certificateRefs"):
-        return Fault("InvalidCertificateRef", "expected mode Terminate with a certificate"), ()
-    good: list[tuple[str, str]] = []
+        return ConditionError("InvalidCertificateRef", "expected mode Terminate with a certificate"), ()
+    secrets: list[tuple[str, str]] = []
     for source in tls["certificateRefs"]:
-        named = reference(source, namespace, "Secret")
-        where = f"{named.kind} {named.namespace}/{named.name}"
-        if (named.group, named.kind) != ("", "Secret"):
-            return Fault("InvalidCertificateRef", f"expected a Secret, found {where}"), ()
-        if not facts.grants.allow("Gateway", namespace, named):
-            return Fault("RefNotPermitted", f"no ReferenceGrant allows {where}"), ()
-        wrong = facts.secret(named.namespace, named.name)
-        if wrong:
-            return Fault("InvalidCertificateRef", f"{where}: {wrong}"), ()
-        good.append((named.namespace, named.name))
-    return None, tuple(good)
+        target = parse_reference(source, namespace, "Secret")
+        description = f"{target.kind} {target.namespace}/{target.name}"
+        if (target.group, target.kind) != ("", "Secret"):
+            return ConditionError("InvalidCertificateRef", f"expected a Secret, found {description}"), ()
+        if not info.grants.allows("Gateway", namespace, target):
+            return ConditionError("RefNotPermitted", f"no ReferenceGrant allows {description}"), ()
+        error = info.secret(target.namespace, target.name)
+        if error:
+            return ConditionError("InvalidCertificateRef", f"{description}: {error}"), ()
+        secrets.append((target.namespace, target.name))
+    return None, tuple(secrets)
 
 
-def allows_namespace(listener: Listener, gateway: str, route: str, facts: Facts) -> bool:
+def allows_namespace(listener: GatewayListener, gateway: str, route: str, info: ClusterInfo) -> bool:
     """Whether routes of the namespace ``route`` may attach to a listener of a Gateway in the namespace ``gateway``."""
     allowed = (listener.spec.get("allowedRoutes") or {}).get("namespaces") or {}
     match allowed.get("from", "Same"):
         case "All":
             return True
         case "Selector":
-            return from_label_selector(allowed.get("selector")).matches(facts.labels(route))
+            return from_label_selector(allowed.get("selector")).matches(info.labels(route))
         case "Same":
             return gateway == route
     return False

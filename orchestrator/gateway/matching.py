@@ -6,11 +6,11 @@ import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from orchestrator.apimachinery.durations import go_duration
+from orchestrator.apimachinery.durations import parse_go_duration
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.gateway.attachment import backend_fault, covers
-from orchestrator.gateway.facts import Facts, reference
-from orchestrator.ingress.table import Backend
+from orchestrator.gateway.attachment import check_backend, hostname_covers
+from orchestrator.gateway.facts import ClusterInfo, parse_reference
+from orchestrator.ingress.table import ServiceBackend
 
 GRPC = "GRPCRoute"
 ANY_NAME = "[^/]+"
@@ -19,39 +19,39 @@ GATEWAY_DURATION = re.compile(r"([0-9]+(h|ms|m|s))+")
 """The durations of Gateway API: Go's format without signs, fractions and units below a millisecond."""
 
 
-class Share(NamedTuple):
-    """A backend with its weight; ``backend`` None: it cannot be used, and its share of the requests fails."""
+class WeightedBackend(NamedTuple):
+    """A backend with its weight. If ``backend`` is None, it cannot be used, and its share of the requests fails."""
 
     weight: int
-    backend: Backend | None
+    backend: ServiceBackend | None
     filters: Sequence[Object]
 
 
-class Mirror(NamedTuple):
-    """``portion`` of the requests, from 0 to 1, is copied to ``backend``."""
+class MirrorRule(NamedTuple):
+    """A rule that copies ``portion`` of the requests, from 0 to 1, to ``backend``."""
 
     portion: float
-    backend: Backend
+    backend: ServiceBackend
 
 
-class Rule(NamedTuple):
-    shares: tuple[Share, ...]
+class RouteRule(NamedTuple):
+    shares: tuple[WeightedBackend, ...]
     filters: Sequence[Object]
     seconds: float | None
     """The timeout of a request; None means no timeout."""
-    mirrors: tuple[Mirror, ...] = ()
+    mirrors: tuple[MirrorRule, ...] = ()
 
-    def choose(self, point: float) -> Share | None:
+    def choose_backend(self, point: float) -> WeightedBackend | None:
         """Choose a backend by weight, given a random ``point`` in [0, 1). Returns None if no backend has a weight."""
-        place = point * sum(share.weight for share in self.shares)
+        remaining = point * sum(share.weight for share in self.shares)
         for share in self.shares:
-            if place < share.weight:
+            if remaining < share.weight:
                 return share
-            place -= share.weight
+            remaining -= share.weight
         return None
 
 
-class Asked(NamedTuple):
+class RequestAttributes(NamedTuple):
     """The parts of a request that rules match on. ``host`` is in lower case, without port."""
 
     host: str
@@ -61,99 +61,101 @@ class Asked(NamedTuple):
     query: Mapping[str, str]
 
 
-Test = Callable[[Asked], bool]
+RequestPredicate = Callable[[RequestAttributes], bool]
 
 
-class Entry(NamedTuple):
+class RouteEntry(NamedTuple):
     """One match of a rule for one hostname. If two entries have the same ``order``, the first one wins."""
 
     order: tuple[Any, ...]
     hostname: str
-    tests: tuple[Test, ...]
+    predicates: tuple[RequestPredicate, ...]
     prefix: str
     """The path prefix that matched, for rewriting it; "" for other kinds of matches."""
-    rule: Rule
+    rule: RouteRule
 
-    def serves(self, asked: Asked) -> bool:
-        return covers(self.hostname, asked.host) and all(test(asked) for test in self.tests)
+    def matches(self, request: RequestAttributes) -> bool:
+        return hostname_covers(self.hostname, request.host) and all(predicate(request) for predicate in self.predicates)
 
 
-class Table:
+class RouteTable:
     """The routing table of one Gateway port: the route matches, grouped by the hostname of their listener."""
 
-    def __init__(self, listeners: Mapping[str, Iterable[Entry]]) -> None:
-        ordered = sorted(listeners, key=_precedence)
-        self._listeners = [(name, sorted(listeners[name], key=lambda one: one.order)) for name in ordered]
+    def __init__(self, listeners: Mapping[str, Iterable[RouteEntry]]) -> None:
+        ordered = sorted(listeners, key=_hostname_sort_key)
+        self._listeners = [(name, sorted(listeners[name], key=lambda entry: entry.order)) for name in ordered]
 
-    def find(self, asked: Asked) -> Entry | None:
+    def find(self, request: RequestAttributes) -> RouteEntry | None:
         """The first matching entry. Only the matching listener with the most specific hostname is searched."""
         for hostname, entries in self._listeners:
-            if covers(hostname, asked.host):
-                return next((one for one in entries if one.serves(asked)), None)
+            if hostname_covers(hostname, request.host):
+                return next((entry for entry in entries if entry.matches(request)), None)
         return None
 
 
-def entries(route: Object, hostnames: Sequence[str], facts: Facts) -> list[Entry]:
+def build_route_entries(route: Object, hostnames: Sequence[str], info: ClusterInfo) -> list[RouteEntry]:
     """The entries of a route for the hostnames that it has in common with a listener."""
     metadata = route["metadata"]
     age = metadata.get("creationTimestamp") or "", metadata["namespace"], metadata["name"]
-    found = []
+    route_entries = []
     for number, rule in enumerate(route["spec"].get("rules") or ()):
-        made = _rule(rule, route["kind"], metadata["namespace"], facts)
+        route_rule = _parse_rule(rule, route["kind"], metadata["namespace"], info)
         matches = rule.get("matches") or [{}]
-        for position, match in enumerate(map(as_http, matches) if route["kind"] == GRPC else matches):
+        for position, match in enumerate(map(grpc_match_to_http, matches) if route["kind"] == GRPC else matches):
             path = match.get("path") or ANY_PATH
             kind, value = path.get("type", "PathPrefix"), path.get("value", "/")
             headers, query = match.get("headers") or (), match.get("queryParams") or ()
             rank = (kind != "Exact", -len(value), "method" not in match, -len(headers), -len(query))
-            tests = tuple(_tests(kind, value, match, headers, query))
+            predicates = tuple(_build_predicates(kind, value, match, headers, query))
             prefix = value if kind == "PathPrefix" else ""
             for hostname in hostnames:
-                order = (*_precedence(hostname), *rank, *age, number, position)
-                found.append(Entry(order, hostname, tests, prefix, made))
-    return found
+                order = (*_hostname_sort_key(hostname), *rank, *age, number, position)
+                route_entries.append(RouteEntry(order, hostname, predicates, prefix, route_rule))
+    return route_entries
 
 
-def _precedence(hostname: str) -> tuple[bool, int]:
+def _hostname_sort_key(hostname: str) -> tuple[bool, int]:
     """Sorts the most specific hostname first."""
     return hostname.startswith("*") or not hostname, -len(hostname)
 
 
-def _rule(rule: Object, kind: str, namespace: str, facts: Facts) -> Rule:
-    def place(backend: Object) -> Backend | None:
-        if backend_fault(backend, kind, namespace, facts) is not None:
+def _parse_rule(rule: Object, kind: str, namespace: str, info: ClusterInfo) -> RouteRule:
+    def resolve_backend(backend: Object) -> ServiceBackend | None:
+        if check_backend(backend, kind, namespace, info) is not None:
             return None
-        named = reference(backend, namespace, "Service")
-        return Backend(named.namespace, named.name, backend["port"], http2=kind == GRPC)
+        target = parse_reference(backend, namespace, "Service")
+        return ServiceBackend(target.namespace, target.name, backend["port"], http2=kind == GRPC)
 
     shares = (
-        Share(one.get("weight", 1), place(one), one.get("filters") or ()) for one in rule.get("backendRefs") or ()
+        WeightedBackend(backend_ref.get("weight", 1), resolve_backend(backend_ref), backend_ref.get("filters") or ())
+        for backend_ref in rule.get("backendRefs") or ()
     )
     filters, limits = rule.get("filters") or (), rule.get("timeouts") or {}
-    given = [seconds for name in ("request", "backendRequest") if (seconds := _seconds(limits.get(name)))]
+    timeouts = [seconds for name in ("request", "backendRequest") if (seconds := _parse_duration(limits.get(name)))]
     mirrors = (
-        Mirror(_portion(one["requestMirror"]), to)
-        for one in filters
-        if one["type"] == "RequestMirror" and (to := place(one["requestMirror"]["backendRef"])) is not None
+        MirrorRule(_mirror_fraction(route_filter["requestMirror"]), mirror_backend)
+        for route_filter in filters
+        if route_filter["type"] == "RequestMirror"
+        and (mirror_backend := resolve_backend(route_filter["requestMirror"]["backendRef"])) is not None
     )
-    return Rule(tuple(shares), filters, min(given, default=None), tuple(mirrors))
+    return RouteRule(tuple(shares), filters, min(timeouts, default=None), tuple(mirrors))
 
 
-def _portion(mirror: Object) -> float:
+def _mirror_fraction(mirror: Object) -> float:
     """The part of the requests that is copied, from 0 to 1."""
     if mirror.get("fraction"):
         return float(mirror["fraction"]["numerator"] / (mirror["fraction"].get("denominator") or 100))
     return float(mirror.get("percent", 100) / 100)
 
 
-def as_http(match: Object) -> Object:
+def grpc_match_to_http(match: Object) -> Object:
     """A match of a GRPCRoute as one of an HTTPRoute: the path of a call is its service and method."""
-    called = match.get("method") or {}
-    service, method = called.get("service") or "", called.get("method") or ""
+    method_match = match.get("method") or {}
+    service, method = method_match.get("service") or "", method_match.get("method") or ""
     path = {"type": "Exact", "value": f"/{service}/{method}"}
     if not service and not method:
         path = ANY_PATH
-    elif called.get("type") == "RegularExpression":
+    elif method_match.get("type") == "RegularExpression":
         path = {"type": "RegularExpression", "value": f"/{service or ANY_NAME}/{method or ANY_NAME}"}
     elif not method:
         path = {"type": "PathPrefix", "value": f"/{service}"}
@@ -162,42 +164,46 @@ def as_http(match: Object) -> Object:
     return {"path": path, "headers": match.get("headers") or []}
 
 
-def _seconds(text: str | None) -> float:
+def _parse_duration(text: str | None) -> float:
     """The seconds of a duration such as ``1m30s``; 0 if the duration is absent or not valid in Gateway API."""
-    return go_duration(text) if text and GATEWAY_DURATION.fullmatch(text) else 0.0
+    return parse_go_duration(text) if text and GATEWAY_DURATION.fullmatch(text) else 0.0
 
 
-def _tests(kind: str, value: str, match: Object, headers: Sequence[Object], query: Sequence[Object]) -> Iterable[Test]:
+def _build_predicates(
+    kind: str, value: str, match: Object, headers: Sequence[Object], query: Sequence[Object]
+) -> Iterable[RequestPredicate]:
     if kind == "Exact":
-        yield lambda asked: asked.path == value
+        yield lambda request: request.path == value
     elif kind == "RegularExpression":
-        matches = _pattern(value)
-        yield lambda asked: matches(asked.path)
+        matches = _compile_matcher(value)
+        yield lambda request: matches(request.path)
     elif prefix := value.rstrip("/"):
-        yield lambda asked: asked.path == prefix or asked.path.startswith(f"{prefix}/")
+        yield lambda request: request.path == prefix or request.path.startswith(f"{prefix}/")
     if "method" in match:
-        yield lambda asked: asked.method == match["method"]
-    for each in headers:
-        yield _text_test(lambda asked: asked.headers, each)
-    for each in query:
-        yield _text_test(lambda asked: asked.query, each)
+        yield lambda request: request.method == match["method"]
+    for matcher in headers:
+        yield _value_predicate(lambda request: request.headers, matcher)
+    for matcher in query:
+        yield _value_predicate(lambda request: request.query, matcher)
 
 
-def _text_test(texts: Callable[[Asked], Mapping[str, str]], wanted: Object) -> Test:
-    name, value = wanted["name"], wanted["value"]
-    if wanted.get("type") == "RegularExpression":
-        matches = _pattern(value)
-        return lambda asked: (found := texts(asked).get(name)) is not None and matches(found)
-    return lambda asked: texts(asked).get(name) == value
+def _value_predicate(get_values: Callable[[RequestAttributes], Mapping[str, str]], matcher: Object) -> RequestPredicate:
+    name, value = matcher["name"], matcher["value"]
+    if matcher.get("type") == "RegularExpression":
+        matches = _compile_matcher(value)
+        return lambda request: (actual := get_values(request).get(name)) is not None and matches(actual)
+    return lambda request: get_values(request).get(name) == value
 
 
-def _pattern(text: str) -> Callable[[str], bool]:
+def _compile_matcher(text: str) -> Callable[[str], bool]:
     """Matches whole texts in linear time. An invalid expression matches nothing."""
     from orchestrator.api.cel.errors import EvaluationError
-    from orchestrator.api.cel.library.patterns import compiled  # Imported late: few routes use regular expressions.
+    from orchestrator.api.cel.library.patterns import (
+        compile_regex,  # Imported late: few routes use regular expressions.
+    )
 
     try:
-        expression = compiled(text)
+        expression = compile_regex(text)
     except EvaluationError:
         return lambda _: False
-    return lambda found: expression.fullmatch(found) is not None
+    return lambda value: expression.fullmatch(value) is not None

@@ -12,36 +12,38 @@ from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import ENDPOINTSLICES, SERVICES
 from orchestrator.client.view import View
 from orchestrator.forwarding.grpc import is_grpc
-from orchestrator.ingress.table import Backend
-from orchestrator.proxy.portals import SERVICE_LABEL, Endpoint, endpoints
+from orchestrator.ingress.table import ServiceBackend
+from orchestrator.proxy.portals import SERVICE_LABEL, Endpoint, list_port_endpoints
 
 BY_SERVICE = "ingress-service"
-HTTP2 = frozenset(("kubernetes.io/h2c", "h2c", "http2", "grpc"))
+HTTP2_APP_PROTOCOLS = frozenset(("kubernetes.io/h2c", "h2c", "http2", "grpc"))
 """Values of a port's ``appProtocol`` that mean HTTP/2 without TLS."""
 
 
-class Backends:
+class BackendResolver:
     def __init__(self, services: Cache, slices: Cache) -> None:
         self.services = services
         self._slices = slices
 
     @classmethod
-    async def follow(cls, informers: Informers) -> Backends:
-        return cls(await informers.cache(SERVICES), await informers.cache(ENDPOINTSLICES, {BY_SERVICE: _service_of}))
+    async def from_informers(cls, informers: Informers) -> BackendResolver:
+        return cls(
+            await informers.cache(SERVICES), await informers.cache(ENDPOINTSLICES, {BY_SERVICE: _index_by_service})
+        )
 
-    def speaks_http2(self, backend: Backend, request: web.BaseRequest) -> bool:
+    def speaks_http2(self, backend: ServiceBackend, request: web.BaseRequest) -> bool:
         """Whether to send a request by HTTP/2. gRPC needs it."""
         if backend.http2 or (request.version.major > 1 and is_grpc(request.headers)):
             return True
         service = self.services.get(backend.namespace, backend.service)
         ports = () if service is None else service.spec.get("ports") or ()
         return any(
-            port.get("appProtocol", "").lower() in HTTP2
+            port.get("appProtocol", "").lower() in HTTP2_APP_PROTOCOLS
             for port in ports
             if "appProtocol" in port and backend.port in (port["port"], port.get("name"))
         )
 
-    def endpoints(self, backend: Backend) -> tuple[Endpoint, ...]:
+    def endpoints(self, backend: ServiceBackend) -> tuple[Endpoint, ...]:
         key = f"{backend.namespace}/{backend.service}"
         service = self.services.get_key(key)
         if service is None:
@@ -51,19 +53,23 @@ class Backends:
                 if service.spec.get("type") == "ExternalName":
                     return (Endpoint(service.spec["externalName"], port["port"]),)
                 slices = [view.object for view in self._slices.by_index(BY_SERVICE, key)]
-                return in_family(service.spec.get("ipFamilies") or (), slices, port.get("name", ""))
+                return endpoints_of_first_family(service.spec.get("ipFamilies") or (), slices, port.get("name", ""))
         return ()
 
 
-def in_family(families: Sequence[str], slices: Sequence[Object], port_name: str) -> tuple[Endpoint, ...]:
+def endpoints_of_first_family(
+    families: Sequence[str], slices: Sequence[Object], port_name: str
+) -> tuple[Endpoint, ...]:
     """The endpoints of the first IP family that has any, because many programs listen only on their IPv4 address."""
     for family in families:
-        found = endpoints([one for one in slices if one.get("addressType") == family], port_name)
-        if found:
-            return found
-    return endpoints(slices, port_name)
+        family_endpoints = list_port_endpoints(
+            [endpoint_slice for endpoint_slice in slices if endpoint_slice.get("addressType") == family], port_name
+        )
+        if family_endpoints:
+            return family_endpoints
+    return list_port_endpoints(slices, port_name)
 
 
-def _service_of(view: View) -> Iterable[str]:
+def _index_by_service(view: View) -> Iterable[str]:
     name = view.labels.get(SERVICE_LABEL)
     return (f"{view.namespace}/{name}",) if name else ()

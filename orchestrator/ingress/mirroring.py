@@ -1,47 +1,47 @@
-"""Copies of requests for backends whose answers nobody reads."""
+"""Copies of requests for backends whose responses nobody reads."""
 
 from __future__ import annotations
 
 from collections.abc import AsyncIterable, AsyncIterator
 from typing import NamedTuple
 
-from orchestrator.forwarding.http2.body import Body
+from orchestrator.forwarding.http2.body import StreamBody
 from orchestrator.proxy.portals import Endpoint
 
-MAX_WAITING = 1024 * 1024
+MAX_BUFFERED_BYTES = 1024 * 1024
 """The most bytes buffered for a mirror. A mirror that lags further is cut off, so that it cannot delay the request."""
 
 
-class Mirror(NamedTuple):
+class MirrorTarget(NamedTuple):
     endpoint: Endpoint
     http2: bool
 
 
-class Copy:
+class MirrorBody:
     """The body of a request for one mirror."""
 
     def __init__(self) -> None:
-        self.body = Body(self._read)
-        self._waiting = 0
+        self.body = StreamBody(self._on_consumed)
+        self._buffered = 0
 
-    def _read(self, size: int) -> None:
-        self._waiting -= size
+    def _on_consumed(self, size: int) -> None:
+        self._buffered -= size
 
-    def feed(self, piece: bytes) -> None:
-        if self._waiting + len(piece) > MAX_WAITING:
+    def feed(self, chunk: bytes) -> None:
+        if self._buffered + len(chunk) > MAX_BUFFERED_BYTES:
             self.body.fail(ConnectionError("the mirror is too slow"))
         else:
-            self._waiting += len(piece)
-            self.body.feed(piece)
+            self._buffered += len(chunk)
+            self.body.feed(chunk)
 
 
-async def copied(source: AsyncIterable[bytes], copies: list[Copy]) -> AsyncIterator[bytes]:
+async def tee_body(source: AsyncIterable[bytes], copies: list[MirrorBody]) -> AsyncIterator[bytes]:
     """Yield the chunks of the request body ``source``, and feed each chunk to the mirrors' ``copies`` too."""
     try:
-        async for piece in source:
+        async for chunk in source:
             for copy in copies:
-                copy.feed(piece)
-            yield piece
+                copy.feed(chunk)
+            yield chunk
         for copy in copies:
             copy.body.end()
     finally:

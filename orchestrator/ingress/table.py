@@ -8,13 +8,13 @@ from dataclasses import dataclass, field
 from orchestrator.apimachinery.encoded import Object
 
 EXACT = "Exact"
-PROTOCOL = "nginx.ingress.kubernetes.io/backend-protocol"
+PROTOCOL_ANNOTATION = "nginx.ingress.kubernetes.io/backend-protocol"
 """The annotation with which Ingresses for ingress-nginx name the protocol of their backends."""
 
 
 @dataclass(frozen=True, slots=True)
-class Backend:
-    """``port`` is the number or the name of a port of the Service."""
+class ServiceBackend:
+    """A port of a Service that serves requests. ``port`` is its number or name."""
 
     namespace: str
     service: str
@@ -24,10 +24,10 @@ class Backend:
 
 
 @dataclass(frozen=True, slots=True)
-class Path:
+class PathRule:
     path: str
     exact: bool
-    backend: Backend
+    backend: ServiceBackend
 
     def matches(self, path: str) -> bool:
         """A prefix matches whole elements: ``/a`` matches ``/a/b`` and not ``/ab``."""
@@ -38,16 +38,16 @@ class Path:
 
 
 @dataclass(slots=True)
-class Table:
+class IngressTable:
     """The paths of each host, best match first.
 
     A key of ``hosts`` is a host, a wildcard (``*.domain``), or "" for any.
     """
 
-    hosts: dict[str, list[Path]] = field(default_factory=dict)
-    default: Backend | None = None
+    hosts: dict[str, list[PathRule]] = field(default_factory=dict)
+    default: ServiceBackend | None = None
 
-    def find(self, host: str, path: str) -> Backend | None:
+    def find(self, host: str, path: str) -> ServiceBackend | None:
         """Find the backend for a request.
 
         The most specific host wins, then the longest path, then exact before prefix.
@@ -55,46 +55,46 @@ class Table:
         for key in (host, f"*.{host.partition('.')[2]}", ""):
             paths = self.hosts.get(key)
             if paths is not None:
-                return next((one.backend for one in paths if one.matches(path)), self.default)
+                return next((rule.backend for rule in paths if rule.matches(path)), self.default)
         return self.default
 
 
-def build(ingresses: Iterable[Object]) -> Table:
+def build_table(ingresses: Iterable[Object]) -> IngressTable:
     """The table of these Ingresses. Of two rules for the same host and path, that of the older Ingress counts."""
-    table = Table()
-    for ingress in sorted(ingresses, key=_age):
+    table = IngressTable()
+    for ingress in sorted(ingresses, key=_age_sort_key):
         spec, metadata = ingress.get("spec") or {}, ingress["metadata"]
-        http2 = (metadata.get("annotations") or {}).get(PROTOCOL, "").upper() == "GRPC"
-        default = _backend(spec.get("defaultBackend"), metadata["namespace"], http2)
+        http2 = (metadata.get("annotations") or {}).get(PROTOCOL_ANNOTATION, "").upper() == "GRPC"
+        default = _parse_backend(spec.get("defaultBackend"), metadata["namespace"], http2)
         table.default = table.default or default
         for rule in spec.get("rules") or ():
             paths = table.hosts.setdefault(rule.get("host", "").lower(), [])
             http = rule.get("http")
             if http is None and default is not None:
-                paths.append(Path("/", False, default))
-            for one in (http or {}).get("paths") or ():
-                backend = _backend(one.get("backend"), metadata["namespace"], http2)
+                paths.append(PathRule("/", False, default))
+            for path_spec in (http or {}).get("paths") or ():
+                backend = _parse_backend(path_spec.get("backend"), metadata["namespace"], http2)
                 if backend is not None:
-                    paths.append(Path(one.get("path") or "/", one.get("pathType") == EXACT, backend))
+                    paths.append(PathRule(path_spec.get("path") or "/", path_spec.get("pathType") == EXACT, backend))
     for paths in table.hosts.values():
-        paths.sort(key=lambda one: (-len(one.path.rstrip("/")), not one.exact))
+        paths.sort(key=lambda path_rule: (-len(path_rule.path.rstrip("/")), not path_rule.exact))
     return table
 
 
-def _age(ingress: Object) -> tuple[str, str, str]:
+def _age_sort_key(ingress: Object) -> tuple[str, str, str]:
     metadata = ingress["metadata"]
     return str(metadata.get("creationTimestamp")), metadata["namespace"], metadata["name"]
 
 
-def _backend(source: Object | None, namespace: str, http2: bool) -> Backend | None:
+def _parse_backend(source: Object | None, namespace: str, http2: bool) -> ServiceBackend | None:
     service = (source or {}).get("service")
     if not service:
         return None
     port = service.get("port") or {}
-    return Backend(namespace, service["name"], port.get("number") or port.get("name", ""), http2)
+    return ServiceBackend(namespace, service["name"], port.get("number") or port.get("name", ""), http2)
 
 
-def host_of(header: str) -> str:
+def parse_host_header(header: str) -> str:
     """The host of a ``Host`` header, without port, in lower case."""
     if header.startswith("["):
         return header.partition("]")[0][1:].lower()

@@ -6,10 +6,10 @@ import argparse
 import sys
 from pathlib import Path
 
-from orchestrator.joining.process import run
+from orchestrator.joining.process import run_joined_node
 
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("--ready-fd", type=int)
 parser.add_argument("--data-dir", type=Path, required=True)
 options = parser.parse_args()
-sys.exit(run(options.data_dir, options.ready_fd))
+sys.exit(run_joined_node(options.data_dir, options.ready_fd))

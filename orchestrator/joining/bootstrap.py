@@ -10,44 +10,44 @@ from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import NODES
-from orchestrator.client.kubeconfig import Access
-from orchestrator.joining.certificates import new_certificate
+from orchestrator.client.kubeconfig import ClusterAccess
+from orchestrator.joining.certificates import request_certificate
 from orchestrator.joining.errors import JoinError
-from orchestrator.joining.record import CLIENT, FOLDER, Membership, write
+from orchestrator.joining.record import CLIENT_CERT_NAME, FOLDER, Membership, write_membership
 
 
-async def join(data_dir: Path, membership: Membership, token: str) -> None:
-    """Raises ``JoinError``."""
-    access = Access(
+async def join_cluster(data_dir: Path, membership: Membership, token: str) -> None:
+    """Get the node's certificate with ``token``, and store it with the membership. Raises ``JoinError``."""
+    access = ClusterAccess(
         membership.url, authority=membership.cluster.authority.encode(), token=token, others=membership.others
     )
     transport = HttpTransport(access)
     client = Client(transport)
     try:
-        await _check_name(client, membership.name)
-        pair = await new_certificate(client, membership.name, LoopClock())
-    except StatusError as refused:
-        if refused.code == 401:
+        await _check_name_is_free(client, membership.name)
+        pair = await request_certificate(client, membership.name, LoopClock())
+    except StatusError as error:
+        if error.code == 401:
             raise JoinError(
                 f"{membership.url} does not know this token, or it has ended: `podium token create` there makes another"
-            ) from refused
-        raise JoinError(f"{membership.url} refuses this token: {refused.message}") from refused
+            ) from error
+        raise JoinError(f"{membership.url} refuses this token: {error.message}") from error
     except TransportError as failure:
         raise JoinError(f"{membership.url} does not answer: {failure}") from failure
     finally:
         await transport.close()
-    pair.save(data_dir / FOLDER, CLIENT)
-    write(data_dir, membership)
+    pair.save(data_dir / FOLDER, CLIENT_CERT_NAME)
+    write_membership(data_dir, membership)
 
 
-async def _check_name(client: Client, name: str) -> None:
+async def _check_name_is_free(client: Client, name: str) -> None:
     """Raise ``JoinError`` if a Ready node has this name. A node that is not Ready may be this machine, reinstalled."""
     try:
         node = await client.get(NODES, name)
-    except StatusError as refused:
-        if refused.code == 404:
+    except StatusError as error:
+        if error.code == 404:
             return
         raise
     conditions = (node.get("status") or {}).get("conditions") or ()
-    if any(one["type"] == "Ready" and one["status"] == "True" for one in conditions):
+    if any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions):
         raise JoinError(f"the cluster has a node {name} that works: choose another name with --node-name")

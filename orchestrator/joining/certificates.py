@@ -6,7 +6,7 @@ import base64
 
 from actors import Clock
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.certs import Pair, key_pem, new_key
+from orchestrator.apiserver.certs import CertKeyPair, key_pem, new_key
 from orchestrator.apiserver.signing import KUBELET_CLIENT, NODE, NODES
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import CERTIFICATESIGNINGREQUESTS
@@ -17,23 +17,23 @@ APPROVAL_SECONDS = 60.0
 """How long a request may wait for its approval, which is automatic unless somebody removed the permission."""
 
 
-async def new_certificate(client: Client, node: str, clock: Clock) -> Pair:
+async def request_certificate(client: Client, node: str, clock: Clock) -> CertKeyPair:
     """Create a key and have its certificate signed. Raises ``JoinError`` and the client's errors."""
     key = new_key()
     pem = key_pem(key)
-    made = await client.create(CERTIFICATESIGNINGREQUESTS, request_object(node, _request(node, pem)))
-    name, deadline = made["metadata"]["name"], clock.monotonic() + APPROVAL_SECONDS
+    created = await client.create(CERTIFICATESIGNINGREQUESTS, build_csr_object(node, _build_csr_pem(node, pem)))
+    name, deadline = created["metadata"]["name"], clock.monotonic() + APPROVAL_SECONDS
     while True:
-        found = await client.get(CERTIFICATESIGNINGREQUESTS, name)
-        certificate = decision(found, name)
+        current = await client.get(CERTIFICATESIGNINGREQUESTS, name)
+        certificate = issued_certificate(current, name)
         if certificate:
-            return Pair(certificate, pem)
+            return CertKeyPair(certificate, pem)
         if clock.monotonic() > deadline:
             raise JoinError(f"request {name} waits for approval: `kubectl certificate approve {name}`, then join again")
         await clock.sleep(POLL_SECONDS)
 
 
-def request_object(node: str, request: bytes) -> Object:
+def build_csr_object(node: str, request: bytes) -> Object:
     return {
         "apiVersion": "certificates.k8s.io/v1",
         "kind": "CertificateSigningRequest",
@@ -46,17 +46,17 @@ def request_object(node: str, request: bytes) -> Object:
     }
 
 
-def decision(found: Object, name: str) -> bytes:
+def issued_certificate(csr: Object, name: str) -> bytes:
     """Pure: the certificate (PEM) of a request; empty while it waits. Raises ``JoinError`` if it was refused."""
-    status = found.get("status") or {}
-    for one in status.get("conditions") or ():
-        if one["type"] in ("Denied", "Failed"):
-            why = one.get("message") or one.get("reason") or "no reason given"
-            raise JoinError(f"request {name} was {one['type'].lower()}: {why}")
+    status = csr.get("status") or {}
+    for condition in status.get("conditions") or ():
+        if condition["type"] in ("Denied", "Failed"):
+            reason = condition.get("message") or condition.get("reason") or "no reason given"
+            raise JoinError(f"request {name} was {condition['type'].lower()}: {reason}")
     return base64.b64decode(status.get("certificate") or "")
 
 
-def _request(node: str, key: bytes) -> bytes:
+def _build_csr_pem(node: str, key: bytes) -> bytes:
     """The certificate signing request (PEM) for a node's user identity."""
     from cryptography import x509
     from cryptography.hazmat.primitives import hashes, serialization

@@ -11,43 +11,43 @@ from urllib.parse import urlsplit
 
 import msgspec
 
-from orchestrator.client.joining import CLUSTER, Cluster, hash_of
-from orchestrator.joining.errors import JoinError, NoAnswer
+from orchestrator.client.joining import CLUSTER_INFO_PATH, ClusterInfo, compute_ca_hash
+from orchestrator.joining.errors import JoinError, ServerUnreachable
 
-ANSWER_SECONDS = 10.0
+RESPONSE_TIMEOUT_SECONDS = 10.0
 MAX_DOCUMENT_BYTES = 64 * 1024
 MAX_SKEW_SECONDS = 300.0
 """The largest accepted clock difference to the server. Certificates are backdated by this much."""
 
 
-def discover_first(urls: Sequence[str], wanted: str) -> tuple[str, Cluster]:
-    """The first server that answers, and the facts about its cluster. Raises ``JoinError``."""
-    silent = []
+def discover_first(urls: Sequence[str], ca_hash: str) -> tuple[str, ClusterInfo]:
+    """The first server that answers, and the description of its cluster. Raises ``JoinError``."""
+    errors = []
     for url in urls:
         try:
-            return url, discover(url, wanted)
-        except NoAnswer as error:
-            silent.append(str(error))
-    raise NoAnswer("; ".join(silent))
+            return url, discover_cluster(url, ca_hash)
+        except ServerUnreachable as error:
+            errors.append(str(error))
+    raise ServerUnreachable("; ".join(errors))
 
 
-def discover(url: str, wanted: str) -> Cluster:
-    """The facts about the cluster at ``url``, whose authority has the hash ``wanted``. Raises ``JoinError``."""
+def discover_cluster(url: str, ca_hash: str) -> ClusterInfo:
+    """The description of the cluster at ``url``, whose authority has the hash ``ca_hash``. Raises ``JoinError``."""
     unverified = ssl.create_default_context()
     unverified.check_hostname, unverified.verify_mode = False, ssl.CERT_NONE
-    said, moment = _read(url, unverified)
-    if moment is not None:
-        check_clock(moment - time.time())
+    cluster, server_time = _fetch_cluster_info(url, unverified)
+    if server_time is not None:
+        check_clock(server_time - time.time())
     try:
-        found = hash_of(said.authority)
+        actual_hash = compute_ca_hash(cluster.authority)
     except ValueError as error:
         raise JoinError(f"{url} sent no certificate authority") from error
-    if found != wanted:
+    if actual_hash != ca_hash:
         raise JoinError(
-            f"{url} is not the cluster of this command: its authority has the hash {found}, expected {wanted}; "
+            f"{url} is not the cluster of this command: its authority has the hash {actual_hash}, expected {ca_hash}; "
             "`podium token create` there prints the right command"
         )
-    return _read(url, ssl.create_default_context(cadata=said.authority))[0]
+    return _fetch_cluster_info(url, ssl.create_default_context(cadata=cluster.authority))[0]
 
 
 def check_clock(ahead: float) -> None:
@@ -60,32 +60,34 @@ def check_clock(ahead: float) -> None:
         )
 
 
-def _read(url: str, tls: ssl.SSLContext) -> tuple[Cluster, float | None]:
+def _fetch_cluster_info(url: str, tls: ssl.SSLContext) -> tuple[ClusterInfo, float | None]:
     """Fetch the server's description of its cluster. Returns the description and the server's time."""
     parts = urlsplit(url)
     assert parts.hostname, "the command has checked it"
-    connection = http.client.HTTPSConnection(parts.hostname, parts.port or 443, timeout=ANSWER_SECONDS, context=tls)
+    connection = http.client.HTTPSConnection(
+        parts.hostname, parts.port or 443, timeout=RESPONSE_TIMEOUT_SECONDS, context=tls
+    )
     try:
-        connection.request("GET", CLUSTER)
-        answer = connection.getresponse()
-        body = answer.read(MAX_DOCUMENT_BYTES)
+        connection.request("GET", CLUSTER_INFO_PATH)
+        response = connection.getresponse()
+        body = response.read(MAX_DOCUMENT_BYTES)
     except ssl.SSLCertVerificationError as error:
-        raise JoinError(_distrust(url, parts.hostname, error)) from error
+        raise JoinError(_explain_verification_error(url, parts.hostname, error)) from error
     except (OSError, http.client.HTTPException) as error:
-        raise NoAnswer(f"{url} does not answer: {error or type(error).__name__}") from error
+        raise ServerUnreachable(f"{url} does not answer: {error or type(error).__name__}") from error
     finally:
         connection.close()
     try:
-        cluster = msgspec.json.decode(body, type=Cluster)
+        cluster = msgspec.json.decode(body, type=ClusterInfo)
     except msgspec.DecodeError as error:
         raise JoinError(
-            f"{url} is no Podium that other machines can join (HTTP {answer.status}): update it first"
+            f"{url} is no Podium that other machines can join (HTTP {response.status}): update it first"
         ) from error
-    date = answer.headers.get("Date")
+    date = response.headers.get("Date")
     return cluster, parsedate_to_datetime(date).timestamp() if date else None
 
 
-def _distrust(url: str, host: str, error: ssl.SSLCertVerificationError) -> str:
+def _explain_verification_error(url: str, host: str, error: ssl.SSLCertVerificationError) -> str:
     if "match" in error.verify_message:
         return f"the certificate of {url} is not for {host}: start the cluster with --tls-san {host}"
     return f"the certificate of {url} is not signed by the authority that it names: {error.verify_message}"

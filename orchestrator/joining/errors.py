@@ -7,5 +7,5 @@ class JoinError(Exception):
     """The message is one line that says what to do."""
 
 
-class NoAnswer(JoinError):
+class ServerUnreachable(JoinError):
     """The server is gone or cannot be reached. Another one of its cluster may answer."""

@@ -8,17 +8,17 @@ from actors import Actor, Tell
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
-from orchestrator.client.joining import REMOVED
+from orchestrator.client.joining import NODE_REMOVED_MESSAGE
 from orchestrator.client.kinds import NODES
 
-LOOK_SECONDS = 5.0
+POLL_SECONDS = 5.0
 
 
-class Look(Tell, wire_name="orchestrator.joining.presence.Look"):
+class CheckNode(Tell, wire_name="orchestrator.joining.presence.Look"):
     """Ask the API server for the Node."""
 
 
-class Presence(Actor):
+class NodeRemovalWatcher(Actor):
     """Calls ``leave`` once if the API server says that the node was removed.
 
     An unreachable server does not count as a removal.
@@ -30,16 +30,16 @@ class Presence(Actor):
         self._leave = leave
 
     async def start(self) -> None:
-        self.context.send_after(LOOK_SECONDS, Look())
+        self.context.send_after(POLL_SECONDS, CheckNode())
 
-    async def receive(self, message: Look) -> None:
+    async def receive(self, message: CheckNode) -> None:
         try:
             await self._client.get(NODES, self._node)
-        except StatusError as refused:
-            if refused.code == 403 and REMOVED in refused.message:
-                self.context.log.warning("this node leaves the cluster", reason=refused.message)
+        except StatusError as error:
+            if error.code == 403 and NODE_REMOVED_MESSAGE in error.message:
+                self.context.log.warning("this node leaves the cluster", reason=error.message)
                 self._leave()
                 return
         except TransportError:
             pass  # The kubelet already reports an unreachable API server.
-        self.context.send_after(LOOK_SECONDS, Look())
+        self.context.send_after(POLL_SECONDS, CheckNode())

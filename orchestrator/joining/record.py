@@ -8,14 +8,14 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.apiserver.certs import Pair, write_secret
-from orchestrator.client.joining import Cluster
-from orchestrator.client.kubeconfig import Access
+from orchestrator.apiserver.certs import CertKeyPair, write_secret
+from orchestrator.client.joining import ClusterInfo
+from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.composition.second_family import has_ipv6
 from orchestrator.daemon.config import ClusterConfig
 
 FOLDER = "joined"
-CLIENT = "node"
+CLIENT_CERT_NAME = "node"
 """The name of the node's certificate and key."""
 
 
@@ -25,7 +25,7 @@ class Membership(msgspec.Struct, frozen=True, kw_only=True):
     url: str
     others: tuple[str, ...] = ()
     """The URLs of the cluster's other API servers, used if the server at ``url`` is unreachable."""
-    cluster: Cluster
+    cluster: ClusterInfo
     name: str
     address: str
     server_address: str = ""
@@ -37,35 +37,35 @@ class Membership(msgspec.Struct, frozen=True, kw_only=True):
     settings: dict[str, Any] = {}
 
 
-def read(data_dir: Path) -> Membership | None:
+def read_membership(data_dir: Path) -> Membership | None:
     """Read the stored membership; None if this machine has not joined a cluster with this data directory."""
     path = data_dir / FOLDER / "node.json"
     return msgspec.json.decode(path.read_bytes(), type=Membership) if path.exists() else None
 
 
-def write(data_dir: Path, membership: Membership) -> None:
+def write_membership(data_dir: Path, membership: Membership) -> None:
     folder = data_dir / FOLDER
     folder.mkdir(parents=True, exist_ok=True, mode=0o700)
     write_secret(folder / "node.json", msgspec.json.encode(membership))
 
 
-def forget(data_dir: Path) -> None:
+def delete_membership(data_dir: Path) -> None:
     """Make the next start ask for a token, because the cluster refuses this node's certificate."""
     (data_dir / FOLDER / "node.json").unlink(missing_ok=True)
 
 
-def access(data_dir: Path, membership: Membership) -> Access:
+def load_node_access(data_dir: Path, membership: Membership) -> ClusterAccess:
     """The node's own access to the API server."""
-    pair = Pair.load(data_dir / FOLDER, CLIENT)
+    pair = CertKeyPair.load(data_dir / FOLDER, CLIENT_CERT_NAME)
     assert pair is not None, "it is written before the record"
     authority = membership.cluster.authority.encode()
-    return Access(
+    return ClusterAccess(
         membership.url, authority=authority, certificate=pair.certificate, key=pair.key, others=membership.others
     )
 
 
-def applied(config: ClusterConfig, membership: Membership) -> ClusterConfig:
-    """``config`` with the node's name, address, address ranges and cluster domain from ``membership``.
+def apply_membership(config: ClusterConfig, membership: Membership) -> ClusterConfig:
+    """Return ``config`` with the node's name, address, address ranges and cluster domain from ``membership``.
 
     The node is dual-stack if the cluster was when the node joined, and this machine supports IPv6.
     """

@@ -14,15 +14,15 @@ from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import NODES
 from orchestrator.joining.errors import JoinError
-from orchestrator.joining.record import Membership, write
+from orchestrator.joining.record import Membership, write_membership
 
 POLL_SECONDS = 0.2
-RANGE_SECONDS = 30.0
+POD_CIDR_TIMEOUT_SECONDS = 30.0
 
 log = Log(name="orchestrator.joining")
 
 
-async def settled(
+async def register_and_await_cidr(
     client: Client, data_dir: Path, membership: Membership, annotations: dict[str, str], clock: Clock
 ) -> Membership:
     """Register the Node, and return the membership with its pod CIDR. Raises ``JoinError``.
@@ -30,8 +30,8 @@ async def settled(
     A machine that already knows its pod CIDR starts even if the API server is unreachable, so its pods keep running.
     """
     try:
-        node = await _registered(client, membership, annotations)
-        deadline = clock.monotonic() + RANGE_SECONDS
+        node = await _register_node(client, membership, annotations)
+        deadline = clock.monotonic() + POD_CIDR_TIMEOUT_SECONDS
         while not node["spec"].get("podCIDR"):
             if clock.monotonic() > deadline:
                 raise JoinError("the cluster has assigned no addresses to the pods of this node: is its server older?")
@@ -42,14 +42,14 @@ async def settled(
             raise JoinError(f"{membership.url} does not answer: {failure}") from failure
         log.warning("the node starts without the API server", reason=str(failure))
         return membership
-    except StatusError as refused:
-        raise JoinError(f"{membership.url} refuses node {membership.name}: {refused.message}") from refused
-    found = msgspec.structs.replace(membership, pod_cidr=",".join(node["spec"]["podCIDRs"]))
-    write(data_dir, found)
-    return found
+    except StatusError as error:
+        raise JoinError(f"{membership.url} refuses node {membership.name}: {error.message}") from error
+    updated = msgspec.structs.replace(membership, pod_cidr=",".join(node["spec"]["podCIDRs"]))
+    write_membership(data_dir, updated)
+    return updated
 
 
-async def _registered(client: Client, membership: Membership, annotations: dict[str, str]) -> Object:
+async def _register_node(client: Client, membership: Membership, annotations: dict[str, str]) -> Object:
     """Create a minimal Node, or update the annotations of the existing one. The kubelet fills in the rest."""
     metadata: Object = {"name": membership.name, "labels": membership.labels, "annotations": annotations}
     spec: Object = {"taints": membership.taints} if membership.taints else {}
@@ -58,7 +58,7 @@ async def _registered(client: Client, membership: Membership, annotations: dict[
         spec |= {"podCIDR": ranges[0], "podCIDRs": ranges}
     try:
         return await client.create(NODES, {"apiVersion": "v1", "kind": "Node", "metadata": metadata, "spec": spec})
-    except StatusError as refusal:
-        if refusal.code != 409:
+    except StatusError as error:
+        if error.code != 409:
             raise
     return await client.patch(NODES, membership.name, document={"metadata": {"annotations": annotations}})

@@ -19,9 +19,9 @@ class ApiRelay(Actor):
     async def receive(self, message: ApiRequest) -> Any:
         if message.subscriber is not None:
             raise Refused("failed", "a watch is for the API server itself")
-        return self.context.later(self._send(message), "request")
+        return self.context.later(self._forward_request(message), "request")
 
-    async def _send(self, message: ApiRequest) -> Response:
+    async def _forward_request(self, message: ApiRequest) -> Response:
         try:
             return await self._client.transport.request(message.request)
         except TransportError as failure:

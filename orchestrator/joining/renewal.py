@@ -6,24 +6,24 @@ from pathlib import Path
 
 from actors import Actor, Tell
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.apiserver.certs import Pair
+from orchestrator.apiserver.certs import CertKeyPair
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.https import HttpTransport
-from orchestrator.joining.certificates import new_certificate
+from orchestrator.joining.certificates import request_certificate
 from orchestrator.joining.errors import JoinError
-from orchestrator.joining.record import CLIENT
+from orchestrator.joining.record import CLIENT_CERT_NAME
 
-LOOK_SECONDS = 3600.0
-RENEWED_AT = 0.7
+CHECK_SECONDS = 3600.0
+RENEWAL_FRACTION = 0.7
 """The fraction of its lifetime after which a certificate is renewed. The remaining time allows for retries."""
 
 
-class Look(Tell, wire_name="orchestrator.joining.renewal.Look"):
+class CheckCertificate(Tell, wire_name="orchestrator.joining.renewal.Look"):
     """Renew the certificate if it is old enough."""
 
 
-class Renewal(Actor):
+class CertificateRenewer(Actor):
     def __init__(self, client: Client, transport: HttpTransport, folder: Path, node: str) -> None:
         self._client = client
         self._transport = transport
@@ -31,24 +31,24 @@ class Renewal(Actor):
         self._node = node
 
     async def start(self) -> None:
-        self.context.ref.tell_nowait(Look())
+        self.context.ref.tell_nowait(CheckCertificate())
 
-    async def receive(self, message: Look) -> None:
-        await self._look()
-        self.context.send_after(LOOK_SECONDS, Look())
+    async def receive(self, message: CheckCertificate) -> None:
+        await self._renew_if_due()
+        self.context.send_after(CHECK_SECONDS, CheckCertificate())
 
-    async def _look(self) -> None:
-        held = Pair.load(self._folder, CLIENT)
-        assert held is not None, "a node that runs has one"
-        if self.context.clock.time() < renewal_time(held.certificate):
+    async def _renew_if_due(self) -> None:
+        current = CertKeyPair.load(self._folder, CLIENT_CERT_NAME)
+        assert current is not None, "a node that runs has one"
+        if self.context.clock.time() < renewal_time(current.certificate):
             return
         try:
-            made = await new_certificate(self._client, self._node, self.context.clock)
+            renewed = await request_certificate(self._client, self._node, self.context.clock)
         except (JoinError, StatusError, TransportError) as failure:
             self.context.log.warning("the certificate of this node was not renewed", reason=str(failure))
             return
-        made.save(self._folder, CLIENT)
-        self._transport.renew(made.certificate, made.key)
+        renewed.save(self._folder, CLIENT_CERT_NAME)
+        self._transport.renew_certificate(renewed.certificate, renewed.key)
         self.context.log.info("the certificate of this node is renewed")
 
 
@@ -56,6 +56,6 @@ def renewal_time(certificate: bytes) -> float:
     """When to renew a certificate (PEM), in Unix seconds."""
     from cryptography import x509
 
-    found = x509.load_pem_x509_certificate(certificate)
-    first, last = found.not_valid_before_utc.timestamp(), found.not_valid_after_utc.timestamp()
-    return first + (last - first) * RENEWED_AT
+    parsed = x509.load_pem_x509_certificate(certificate)
+    not_before, not_after = parsed.not_valid_before_utc.timestamp(), parsed.not_valid_after_utc.timestamp()
+    return not_before + (not_after - not_before) * RENEWAL_FRACTION

@@ -5,14 +5,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from orchestrator.apimachinery.names import sysctl_name
-from orchestrator.kubelet.observed import Verdict
+from orchestrator.apimachinery.names import normalize_sysctl_name
+from orchestrator.kubelet.observed import TerminationVerdict
 from orchestrator.kubelet.phase import is_terminal
 from orchestrator.kubelet.pod import Pod
-from orchestrator.kubelet.record import Record
+from orchestrator.kubelet.record import PodState
 
 OPERATING_SYSTEM = "linux"
-ANY = ("", "0.0.0.0", "::")
+WILDCARD_ADDRESSES = ("", "0.0.0.0", "::")
 
 HostPort = tuple[int, str, str]
 """Port, protocol, address."""
@@ -48,34 +48,42 @@ def host_ports(pod: Pod) -> list[HostPort]:
     ]
 
 
-def refuse(record: Record, others: Mapping[str, Record], unsafe_sysctls: tuple[str, ...] = ()) -> Verdict | None:
+def check_admission(
+    record: PodState, others: Mapping[str, PodState], unsafe_sysctls: tuple[str, ...] = ()
+) -> TerminationVerdict | None:
     """Why the node rejects a pod. None if the pod may run here, has ended or is being deleted."""
     pod = record.pod()
     system = pod.spec.os
     if system is not None and system.get("name") != OPERATING_SYSTEM and not pod.deleting and not is_terminal(pod):
-        return Verdict("PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS")
+        return TerminationVerdict("PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS")
     security = pod.spec.security_context
     if security is not None and security.sysctls and not pod.deleting and not is_terminal(pod):
-        unsafe = next((one.name for one in security.sysctls if not _is_allowed(one.name, unsafe_sysctls)), "")
+        unsafe = next(
+            (sysctl.name for sysctl in security.sysctls if not _is_sysctl_allowed(sysctl.name, unsafe_sysctls)), ""
+        )
         if unsafe:
-            return Verdict("SysctlForbidden", f'forbidden sysctl: "{unsafe}" not allowlisted')
+            return TerminationVerdict("SysctlForbidden", f'forbidden sysctl: "{unsafe}" not allowlisted')
     wanted = host_ports(pod)
     if not wanted or pod.deleting or is_terminal(pod) or pod.status.get("podIP"):
         return None
     for other in others.values():
         if other.finished or other.observed.verdict is not None:
             continue
-        held = other.pod()
-        if not is_terminal(held) and any(_clash(one, two) for one in wanted for two in host_ports(held)):
-            return Verdict("NodePorts", "Pod was rejected: Predicate NodePorts failed")
+        other_pod = other.pod()
+        if not is_terminal(other_pod) and any(
+            _ports_conflict(wanted_port, used_port) for wanted_port in wanted for used_port in host_ports(other_pod)
+        ):
+            return TerminationVerdict("NodePorts", "Pod was rejected: Predicate NodePorts failed")
     return None
 
 
-def _is_allowed(sysctl: str, patterns: tuple[str, ...]) -> bool:
-    name = sysctl_name(sysctl)
-    prefixes = tuple(one[:-1] for one in patterns if one.endswith("*"))
+def _is_sysctl_allowed(sysctl: str, patterns: tuple[str, ...]) -> bool:
+    name = normalize_sysctl_name(sysctl)
+    prefixes = tuple(pattern[:-1] for pattern in patterns if pattern.endswith("*"))
     return name in SAFE_SYSCTLS or name in patterns or name.startswith(prefixes)
 
 
-def _clash(one: HostPort, two: HostPort) -> bool:
-    return one[:2] == two[:2] and (one[2] == two[2] or one[2] in ANY or two[2] in ANY)
+def _ports_conflict(first: HostPort, second: HostPort) -> bool:
+    return first[:2] == second[:2] and (
+        first[2] == second[2] or first[2] in WILDCARD_ADDRESSES or second[2] in WILDCARD_ADDRESSES
+    )

@@ -10,27 +10,30 @@ RESET_SECONDS = 600.0
 
 
 class Backoff(msgspec.Struct, frozen=True, gc=False):
-    """``seconds`` is the delay after the latest failure, 0 if there was none. ``updated`` is when it last increased."""
+    """The state of a back-off.
+
+    ``seconds`` is the delay after the latest failure, 0 if there was none. ``updated`` is when it last increased.
+    """
 
     seconds: float = 0.0
     updated: float = 0.0
 
 
-def raised(backoff: Backoff, now: float) -> Backoff:
+def increase_backoff(backoff: Backoff, now: float) -> Backoff:
     """The back-off after one more failure or restart."""
     if backoff.seconds == 0.0 or now - backoff.updated > RESET_SECONDS:
         return Backoff(INITIAL_SECONDS, now)
     return Backoff(min(backoff.seconds * 2, MAX_SECONDS), now)
 
 
-def ready_at(backoff: Backoff, failed_at: float) -> float:
+def next_attempt_time(backoff: Backoff, failed_at: float) -> float:
     """When the next attempt may begin after a failure at ``failed_at``; 0.0: at once."""
     if backoff.seconds == 0.0 or failed_at - backoff.updated > RESET_SECONDS:
         return 0.0
     return failed_at + backoff.seconds
 
 
-def duration_text(seconds: float) -> str:
+def format_go_duration(seconds: float) -> str:
     """A duration in Go's format: ``10s``, ``2m40s``, ``5m0s``."""
-    whole = int(seconds)
-    return f"{whole}s" if whole < 60 else f"{whole // 60}m{whole % 60}s"
+    whole_seconds = int(seconds)
+    return f"{whole_seconds}s" if whole_seconds < 60 else f"{whole_seconds // 60}m{whole_seconds % 60}s"

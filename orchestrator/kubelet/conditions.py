@@ -8,57 +8,61 @@ from __future__ import annotations
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.kubelet import resize
-from orchestrator.kubelet.observed import Observed
-from orchestrator.kubelet.phase import initialized
+from orchestrator.kubelet.observed import ObservedPod
+from orchestrator.kubelet.phase import is_initialized
 from orchestrator.kubelet.pod import Container, Pod, is_sidecar
-from orchestrator.kubelet.runtime.runtime import State
+from orchestrator.kubelet.runtime.runtime import RunState
 
-OWNED = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled")
+OWNED_CONDITIONS = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled")
 DISRUPTION = "DisruptionTarget"
 
-Finding = tuple[str, str, str]
+ConditionState = tuple[str, str, str]
 """Status, reason and message of a condition."""
 
-TRUE: Finding = ("True", "", "")
+TRUE: ConditionState = ("True", "", "")
 
 
-def conditions(pod: Pod, observed: Observed, phase: str, now: float) -> list[Object]:
+def pod_conditions(pod: Pod, observed: ObservedPod, phase: str, now: float) -> list[Object]:
     """All conditions of the pod. The transition time changes only with the status."""
-    before: dict[str, Object] = {one["type"]: one for one in pod.status.get("conditions") or ()}
-    containers = _containers_ready(pod, observed, phase)
-    findings = (
+    before: dict[str, Object] = {condition["type"]: condition for condition in pod.status.get("conditions") or ()}
+    containers = _containers_ready_condition(pod, observed, phase)
+    states = (
         TRUE if observed.sandbox is not None and observed.sandbox.ready else ("False", "", ""),
-        _initialized(pod, observed, phase),
-        _ready(pod, before, containers),
+        _initialized_condition(pod, observed, phase),
+        _ready_condition(pod, before, containers),
         containers,
         TRUE,
     )
-    moment = rfc3339(now)
+    timestamp = rfc3339(now)
     generation = pod.metadata.generation
     result = [
-        _condition(kind, finding, before.get(kind), moment, generation)
-        for kind, finding in zip(OWNED, findings, strict=True)
+        _make_condition(kind, state, before.get(kind), timestamp, generation)
+        for kind, state in zip(OWNED_CONDITIONS, states, strict=True)
     ]
     if len(before) > 1:
-        result += [one for kind, one in before.items() if kind not in OWNED and kind not in resize.CONDITIONS]
+        result += [
+            condition
+            for kind, condition in before.items()
+            if kind not in OWNED_CONDITIONS and kind not in resize.RESIZE_CONDITIONS
+        ]
     if observed.verdict is not None and observed.verdict.disruption:
-        finding = ("True", "TerminationByKubelet", observed.verdict.message)
-        result = [one for one in result if one["type"] != DISRUPTION]
-        result.append(_condition(DISRUPTION, finding, before.get(DISRUPTION), moment, generation))
+        state = ("True", "TerminationByKubelet", observed.verdict.message)
+        result = [condition for condition in result if condition["type"] != DISRUPTION]
+        result.append(_make_condition(DISRUPTION, state, before.get(DISRUPTION), timestamp, generation))
     if observed.resize is not None:
-        result += resize.conditions(observed.resize)
+        result += resize.resize_conditions(observed.resize)
     return result
 
 
-def _condition(kind: str, finding: Finding, before: Object | None, moment: str, generation: int) -> Object:
-    status, reason, message = finding
+def _make_condition(kind: str, state: ConditionState, before: Object | None, timestamp: str, generation: int) -> Object:
+    status, reason, message = state
     if before is not None and before.get("status") == status:
-        moment = before.get("lastTransitionTime") or moment
+        timestamp = before.get("lastTransitionTime") or timestamp
     condition: Object = {
         "type": kind,
         "observedGeneration": generation,
         "status": status,
-        "lastTransitionTime": moment,
+        "lastTransitionTime": timestamp,
     }
     if reason:
         condition["reason"] = reason
@@ -69,38 +73,44 @@ def _condition(kind: str, finding: Finding, before: Object | None, moment: str, 
     return condition
 
 
-def _initialized(pod: Pod, observed: Observed, phase: str) -> Finding:
+def _initialized_condition(pod: Pod, observed: ObservedPod, phase: str) -> ConditionState:
     if not pod.spec.init_containers:
         return TRUE
     if phase == "Succeeded":
         return "True", "PodCompleted", ""
-    if initialized(pod, observed):
+    if is_initialized(pod, observed):
         return TRUE
-    waiting = [one.name for one in pod.spec.init_containers if not _initialized_one(one, observed)]
+    waiting = [
+        container.name for container in pod.spec.init_containers if not _is_init_container_done(container, observed)
+    ]
     return "False", "ContainersNotInitialized", f"containers with incomplete status: [{' '.join(waiting)}]"
 
 
-def _initialized_one(container: Container, observed: Observed) -> bool:
+def _is_init_container_done(container: Container, observed: ObservedPod) -> bool:
     if is_sidecar(container):
-        return observed.started(container)
-    seen = observed.containers.get(container.name)
-    return seen is not None and seen.state is State.EXITED and seen.exit_code == 0
+        return observed.has_started(container)
+    status = observed.containers.get(container.name)
+    return status is not None and status.state is RunState.EXITED and status.exit_code == 0
 
 
-def _containers_ready(pod: Pod, observed: Observed, phase: str) -> Finding:
+def _containers_ready_condition(pod: Pod, observed: ObservedPod, phase: str) -> ConditionState:
     if phase == "Succeeded":
         return "False", "PodCompleted", ""
     if phase == "Failed":
         return "False", "PodFailed", ""
-    unready = [one.name for one in pod.spec.containers if not observed.ready(one)]
+    unready = [container.name for container in pod.spec.containers if not observed.is_ready(container)]
     if pod.spec.init_containers:
-        unready += [one.name for one in pod.spec.init_containers if is_sidecar(one) and not observed.ready(one)]
+        unready += [
+            container.name
+            for container in pod.spec.init_containers
+            if is_sidecar(container) and not observed.is_ready(container)
+        ]
     if unready:
         return "False", "ContainersNotReady", f"containers with unready status: [{' '.join(unready)}]"
     return TRUE
 
 
-def _ready(pod: Pod, before: dict[str, Object], containers: Finding) -> Finding:
+def _ready_condition(pod: Pod, before: dict[str, Object], containers: ConditionState) -> ConditionState:
     if containers[0] != "True" or not pod.spec.readiness_gates:
         return containers
     messages = []

@@ -13,7 +13,7 @@ UNCONFINED = "unconfined"
 SELINUX_PARTS = ("user", "role", "type", "level")
 
 
-def confinement_of(security: Object, profiles: Path) -> Confinement:
+def read_confinement(security: Object, profiles: Path) -> Confinement:
     """Read the profiles from a container's effective security context, ``security``.
 
     ``profiles`` holds the files of seccomp profiles by name.
@@ -24,14 +24,14 @@ def confinement_of(security: Object, profiles: Path) -> Confinement:
     seccomp, apparmor = security.get("seccompProfile") or {}, security.get("appArmorProfile") or {}
     selinux = security.get("seLinuxOptions") or {}
     return Confinement(
-        seccomp=_seccomp(seccomp, profiles),
-        apparmor=_apparmor(apparmor),
+        seccomp=_load_seccomp_profile(seccomp, profiles),
+        apparmor=_apparmor_profile_name(apparmor),
         selinux=tuple(f"{part}:{selinux[part]}" for part in SELINUX_PARTS if selinux.get(part)),
         unmasked_proc=security.get("procMount") == "Unmasked",
     )
 
 
-def _seccomp(profile: Object, profiles: Path) -> str:
+def _load_seccomp_profile(profile: Object, profiles: Path) -> str:
     if profile.get("type") != "Localhost":
         return UNCONFINED if profile.get("type") == "Unconfined" else ""
     name = profile.get("localhostProfile") or ""
@@ -45,7 +45,7 @@ def _seccomp(profile: Object, profiles: Path) -> str:
         raise RuntimeFailure("CreateContainerError", text) from failure
 
 
-def _apparmor(profile: Object) -> str:
+def _apparmor_profile_name(profile: Object) -> str:
     if profile.get("type") == "Localhost":
         return str(profile.get("localhostProfile") or "")
     return UNCONFINED if profile.get("type") == "Unconfined" else ""

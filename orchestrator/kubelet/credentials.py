@@ -21,10 +21,10 @@ SECRET_KEYS = {"kubernetes.io/dockerconfigjson": ".dockerconfigjson", "kubernete
 """The key of the configuration in a Secret, by its type."""
 
 
-class Entry(NamedTuple):
-    """The credentials for all images below ``place``, a registry that may be followed by a path."""
+class CredentialEntry(NamedTuple):
+    """The credentials for all images below ``scope``, a registry that may be followed by a path."""
 
-    place: str
+    scope: str
     login: Login
 
 
@@ -36,8 +36,8 @@ def registry_of(image: str) -> str:
     return first
 
 
-def read_secret(secret: Object) -> list[Entry]:
-    """Raises ``ValueError`` for a Secret that is not a pull secret or has unusable contents."""
+def read_pull_secret(secret: Object) -> list[CredentialEntry]:
+    """Read the credentials in a pull secret. Raises ``ValueError`` for another Secret or unusable contents."""
     kind = secret.get("type") or ""
     key = SECRET_KEYS.get(kind)
     if key is None:
@@ -49,17 +49,17 @@ def read_secret(secret: Object) -> list[Entry]:
     return read_logins(document.get("auths") if key == ".dockerconfigjson" else document)
 
 
-def read_logins(auths: Any) -> list[Entry]:
+def read_logins(auths: Any) -> list[CredentialEntry]:
     """The credentials in ``auths`` of a configuration. Entries without a user, as a helper leaves them, are skipped."""
-    found = []
-    for place, fields in (auths if isinstance(auths, dict) else {}).items():
-        login = _login(fields if isinstance(fields, dict) else {})
+    entries = []
+    for scope, fields in (auths if isinstance(auths, dict) else {}).items():
+        login = _parse_login(fields if isinstance(fields, dict) else {})
         if login is not None:
-            found.append(Entry(_place(place), login))
-    return found
+            entries.append(CredentialEntry(_normalize_scope(scope), login))
+    return entries
 
 
-def _login(fields: dict[str, Any]) -> Login | None:
+def _parse_login(fields: dict[str, Any]) -> Login | None:
     username, password = str(fields.get("username") or ""), str(fields.get("password") or "")
     if fields.get("auth"):
         try:
@@ -70,8 +70,8 @@ def _login(fields: dict[str, Any]) -> Login | None:
     return Login(username, password.rstrip("\\0"), token) if username or token else None
 
 
-def _place(text: str) -> str:
-    """``https://index.docker.io/v1/`` is ``index.docker.io``, for example."""
+def _normalize_scope(text: str) -> str:
+    """Normalize the registry of an entry: ``https://index.docker.io/v1/`` becomes ``index.docker.io``, for example."""
     host, _, path = text.partition("://")[2].partition("/") if "://" in text else text.partition("/")
     for version in ("v1", "v2"):
         path = path.removeprefix(f"{version}/") if path != version else ""
@@ -79,17 +79,22 @@ def _place(text: str) -> str:
     return f"{host}/{path}".rstrip("/")
 
 
-def matching(image: str, entries: list[Entry]) -> list[Login]:
+def logins_for_image(image: str, entries: list[CredentialEntry]) -> list[Login]:
     """The credentials for an image, those of the longest path first."""
     registry = registry_of(image)
-    path = image.partition("/")[2] if image.startswith((f"{registry}/", *(f"{one}/" for one in HUB_NAMES))) else image
-    fitting = [entry for entry in entries if _fits(entry.place, registry, path)]
-    return [entry.login for entry in sorted(fitting, key=lambda entry: entry.place, reverse=True)]
+    path = (
+        image.partition("/")[2]
+        if image.startswith((f"{registry}/", *(f"{hub_name}/" for hub_name in HUB_NAMES)))
+        else image
+    )
+    matching_entries = [entry for entry in entries if _is_in_scope(entry.scope, registry, path)]
+    return [entry.login for entry in sorted(matching_entries, key=lambda entry: entry.scope, reverse=True)]
 
 
-def _fits(place: str, registry: str, path: str) -> bool:
-    """Whether an image is below a place, whose host may have wildcards within its labels, such as ``*.example.com``."""
-    host, _, folder = place.partition("/")
+def _is_in_scope(scope: str, registry: str, path: str) -> bool:
+    """Whether an image is within a scope, whose host may have wildcards within its labels, such as
+    ``*.example.com``."""
+    host, _, folder = scope.partition("/")
     patterns, names = host.split("."), registry.split(".")
-    alike = len(patterns) == len(names) and all(map(fnmatchcase, names, patterns))
-    return alike and path.startswith(folder)
+    host_matches = len(patterns) == len(names) and all(map(fnmatchcase, names, patterns))
+    return host_matches and path.startswith(folder)

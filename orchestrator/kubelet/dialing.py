@@ -18,11 +18,11 @@ CONNECT_SECONDS = 10.0
 CLONE_NEWNET = 0x40000000
 LOCALHOST = ((socket.AF_INET, "127.0.0.1"), (socket.AF_INET6, "::1"))
 
-Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+StreamPair = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
 @runtime_checkable
-class Networks(Protocol):
+class NetworkNamespaceRuntime(Protocol):
     """A runtime whose pods have network namespaces on this machine."""
 
     async def network_pid(self, pod_uid: str) -> int | None:
@@ -30,37 +30,37 @@ class Networks(Protocol):
 
 
 @runtime_checkable
-class Localhosts(Protocol):
+class LocalhostDialer(Protocol):
     """A runtime that itself can connect to the localhost of a pod."""
 
     async def open_localhost(self, pod_uid: str, port: int) -> Session: ...
 
 
-async def connect(ip: str, port: int, pid: int | None) -> Connection:
-    """``pid`` is a process in the network of the pod. Raises ``OSError``."""
+async def connect_to_pod(ip: str, port: int, pid: int | None) -> StreamPair:
+    """Open a connection to a port of a pod. ``pid`` is a process in the network of the pod. Raises ``OSError``."""
     async with asyncio.timeout(CONNECT_SECONDS):
         if pid is not None:
             for family, address in LOCALHOST:
                 try:
-                    return await _connect_inside(family, address, port, pid)
+                    return await _connect_in_namespace(family, address, port, pid)
                 except OSError:
                     continue  # Nothing listens on this address, or only root may enter the pod's network namespace.
         return await asyncio.open_connection(ip, port)
 
 
-async def _connect_inside(family: socket.AddressFamily, address: str, port: int, pid: int) -> Connection:
+async def _connect_in_namespace(family: socket.AddressFamily, address: str, port: int, pid: int) -> StreamPair:
     # A socket stays in the network namespace where it was created, so a short-lived thread enters the pod's.
     with ThreadPoolExecutor(1, thread_name_prefix="pod network") as thread:
-        made = await asyncio.get_running_loop().run_in_executor(thread, _socket_inside, family, pid)
+        sock = await asyncio.get_running_loop().run_in_executor(thread, _create_socket_in_namespace, family, pid)
     try:
-        await asyncio.get_running_loop().sock_connect(made, (address, port))
-        return await asyncio.open_connection(sock=made)
+        await asyncio.get_running_loop().sock_connect(sock, (address, port))
+        return await asyncio.open_connection(sock=sock)
     except BaseException:
-        made.close()
+        sock.close()
         raise
 
 
-def _socket_inside(family: socket.AddressFamily, pid: int) -> socket.socket:
+def _create_socket_in_namespace(family: socket.AddressFamily, pid: int) -> socket.socket:
     namespace = os.open(f"/proc/{pid}/ns/net", os.O_RDONLY | os.O_CLOEXEC)
     try:
         if os.fstat(namespace).st_ino == os.stat("/proc/self/ns/net").st_ino:
@@ -70,6 +70,6 @@ def _socket_inside(family: socket.AddressFamily, pid: int) -> socket.socket:
             raise OSError(number, os.strerror(number))
     finally:
         os.close(namespace)
-    made = socket.socket(family, socket.SOCK_STREAM)
-    made.setblocking(False)
-    return made
+    sock = socket.socket(family, socket.SOCK_STREAM)
+    sock.setblocking(False)
+    return sock

@@ -13,8 +13,9 @@ from orchestrator.kubelet.pod import Pod
 _SUBSCRIPT = re.compile(r"^metadata\.(labels|annotations)\['(.*)'\]$")
 
 
-class Place(msgspec.Struct, frozen=True):
-    """Facts about the pod's node that are not in the pod. Its allocatable amounts replace limits that are not set."""
+class PodPlacement(msgspec.Struct, frozen=True):
+    """Information about the pod's node that is not in the pod. Its allocatable amounts replace limits that are not
+    set."""
 
     node: str
     host_ip: str
@@ -26,7 +27,7 @@ class Place(msgspec.Struct, frozen=True):
     pod_ipv6: str = ""
 
 
-def field_value(pod: Pod, path: str, place: Place) -> str | None:
+def field_value(pod: Pod, path: str, placement: PodPlacement) -> str | None:
     """The text of a field. None for an unknown path."""
     meta = pod.metadata
     match = _SUBSCRIPT.match(path)
@@ -36,23 +37,23 @@ def field_value(pod: Pod, path: str, place: Place) -> str | None:
         "metadata.name": meta.name,
         "metadata.namespace": meta.namespace,
         "metadata.uid": meta.uid,
-        "metadata.labels": _lines(meta.labels),
-        "metadata.annotations": _lines(meta.annotations),
-        "spec.nodeName": pod.spec.node_name or place.node,
+        "metadata.labels": _format_map(meta.labels),
+        "metadata.annotations": _format_map(meta.annotations),
+        "spec.nodeName": pod.spec.node_name or placement.node,
         "spec.serviceAccountName": pod.spec.service_account_name,
-        "status.hostIP": place.host_ip,
-        "status.hostIPs": _both(place.host_ip, place.host_ipv6),
-        "status.podIP": place.pod_ip,
-        "status.podIPs": _both(place.pod_ip, place.pod_ipv6),
+        "status.hostIP": placement.host_ip,
+        "status.hostIPs": _join_addresses(placement.host_ip, placement.host_ipv6),
+        "status.podIP": placement.pod_ip,
+        "status.podIPs": _join_addresses(placement.pod_ip, placement.pod_ipv6),
     }
     return simple.get(path)
 
 
-def _both(first: str, second: str) -> str:
+def _join_addresses(first: str, second: str) -> str:
     return f"{first},{second}" if second else first
 
 
-def _lines(values: dict[str, str] | None) -> str:
+def _format_map(values: dict[str, str] | None) -> str:
     quoted = {
         key: value.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")
         for key, value in (values or {}).items()
@@ -60,29 +61,33 @@ def _lines(values: dict[str, str] | None) -> str:
     return "\n".join(f'{key}="{quoted[key]}"' for key in sorted(quoted))
 
 
-def resource_value(pod: Pod, reference: Object, container: str, place: Place) -> str | None:
+def resource_value(pod: Pod, reference: Object, container: str, placement: PodPlacement) -> str | None:
     """A resource such as ``limits.cpu``, divided by the divisor and rounded up. None for an unknown container."""
     name = reference.get("containerName") or container
-    found = pod.container(name)
-    which, _, resource = str(reference.get("resource", "")).partition(".")
-    if found is None or which not in ("limits", "requests"):
+    container_spec = pod.container(name)
+    section, _, resource = str(reference.get("resource", "")).partition(".")
+    if container_spec is None or section not in ("limits", "requests"):
         return None
-    limits = (found.resources.limits or {}) if found.resources else {}
-    requests = (found.resources.requests or {}) if found.resources else {}
-    amount = limits.get(resource) if which == "limits" else requests.get(resource, limits.get(resource))
-    if amount is None and which == "limits" and pod.spec.resources is not None:
+    limits = (container_spec.resources.limits or {}) if container_spec.resources else {}
+    requests = (container_spec.resources.requests or {}) if container_spec.resources else {}
+    amount = limits.get(resource) if section == "limits" else requests.get(resource, limits.get(resource))
+    if amount is None and section == "limits" and pod.spec.resources is not None:
         amount = (pod.spec.resources.limits or {}).get(resource)
-    millis = Quantity.parse(str(amount)).milli() if amount is not None else _allocatable(resource, which, place)
+    millis = (
+        Quantity.parse(str(amount)).milli()
+        if amount is not None
+        else _default_amount_millis(resource, section, placement)
+    )
     divisor = Quantity.parse(str(reference.get("divisor") or "1")).milli() or 1000
     return str(-(-millis // divisor))
 
 
-def _allocatable(resource: str, which: str, place: Place) -> int:
-    if which == "requests":
+def _default_amount_millis(resource: str, section: str, placement: PodPlacement) -> int:
+    if section == "requests":
         return 0
     amounts = {
-        "cpu": place.cpu_millis,
-        "memory": place.memory_bytes * 1000,
-        "ephemeral-storage": place.storage_bytes * 1000,
+        "cpu": placement.cpu_millis,
+        "memory": placement.memory_bytes * 1000,
+        "ephemeral-storage": placement.storage_bytes * 1000,
     }
     return amounts.get(resource, 0)

@@ -6,22 +6,22 @@ from typing import Protocol
 
 from orchestrator.kubelet import action
 from orchestrator.kubelet.action import Action
-from orchestrator.kubelet.observed import Observed
+from orchestrator.kubelet.observed import ObservedPod
 from orchestrator.kubelet.pod import Pod, is_sidecar
-from orchestrator.kubelet.runtime.runtime import State
+from orchestrator.kubelet.runtime.runtime import RunState
 
 MIN_GRACE_SECONDS = 2.0
 """The minimum time between a container's stop signal and its kill, even if its preStop hook or the main containers have
 used up the grace period."""
 
 
-class Steps(Protocol):
+class PlanSink(Protocol):
     actions: list[Action]
 
-    def at(self, moment: float) -> None: ...
+    def wake_up_at(self, timestamp: float) -> None: ...
 
 
-def plan_end(pod: Pod, observed: Observed, now: float, steps: Steps) -> None:
+def plan_termination(pod: Pod, observed: ObservedPod, now: float, steps: PlanSink) -> None:
     """Stop the running containers. Once none runs, clean up; a pod that is not deleted keeps its logs.
 
     Sandboxes of a node that stops are removed later, together with their containers.
@@ -32,19 +32,19 @@ def plan_end(pod: Pod, observed: Observed, now: float, steps: Steps) -> None:
         deadline = min(deadline, observed.stop_by)
     if observed.verdict is not None and observed.verdict.grace_seconds is not None:
         deadline = min(deadline, since + observed.verdict.grace_seconds)
-    sidecars = [one.name for one in pod.init_containers() if is_sidecar(one)]
-    alive = [one.name for one in observed.containers.values() if one.state is State.RUNNING]
+    sidecars = [container.name for container in pod.init_containers() if is_sidecar(container)]
+    alive = [container.name for container in observed.containers.values() if container.state is RunState.RUNNING]
     mains = [name for name in alive if name not in sidecars]
     for name in mains:
-        stop_one(name, observed, now, deadline, steps, f"Stopping container {name}")
+        plan_container_stop(name, observed, now, deadline, steps, f"Stopping container {name}")
     if mains:
         if now < deadline:
-            _begin_hooks(pod, observed, deadline, steps)
+            _plan_sidecar_pre_stop(pod, observed, deadline, steps)
         return
     last = next((name for name in reversed(sidecars) if name in alive), None)
     if last is not None:
         deadline = max(deadline, now + MIN_GRACE_SECONDS) if not observed.gone else now
-        stop_one(last, observed, now, deadline, steps, f"Stopping container {last}")
+        plan_container_stop(last, observed, now, deadline, steps, f"Stopping container {last}")
         return
     if pod.deleting or observed.gone:
         steps.actions.append(action.RemovePod())
@@ -54,20 +54,22 @@ def plan_end(pod: Pod, observed: Observed, now: float, steps: Steps) -> None:
         steps.actions.append(action.StopSandbox())
 
 
-def _begin_hooks(pod: Pod, observed: Observed, deadline: float, steps: Steps) -> None:
+def _plan_sidecar_pre_stop(pod: Pod, observed: ObservedPod, deadline: float, steps: PlanSink) -> None:
     """Run the preStop hooks of sidecars while the main containers stop. The stop signal waits for its turn."""
-    for one in pod.init_containers():
-        memory = observed.memory.get(one.name)
-        begun = memory is not None and memory.stopping is not None
-        hooked = one.lifecycle is not None and one.lifecycle.pre_stop is not None
-        if hooked and not begun and is_sidecar(one) and observed.running(one.name):
-            steps.actions.append(action.StopContainer(one.name, deadline, f"Stopping container {one.name}"))
+    for container in pod.init_containers():
+        local_state = observed.memory.get(container.name)
+        begun = local_state is not None and local_state.stopping is not None
+        has_hook = container.lifecycle is not None and container.lifecycle.pre_stop is not None
+        if has_hook and not begun and is_sidecar(container) and observed.is_running(container.name):
+            steps.actions.append(action.StopContainer(container.name, deadline, f"Stopping container {container.name}"))
 
 
-def stop_one(name: str, observed: Observed, now: float, deadline: float, steps: Steps, message: str) -> None:
+def plan_container_stop(
+    name: str, observed: ObservedPod, now: float, deadline: float, steps: PlanSink, message: str
+) -> None:
     """Plan the next step to stop a running container. If it is already stopping, the earlier deadline applies."""
-    memory = observed.memory.get(name)
-    stopping = None if memory is None else memory.stopping
+    local_state = observed.memory.get(name)
+    stopping = None if local_state is None else local_state.stopping
     if stopping is None:
         steps.actions.append(action.StopContainer(name, deadline, message))
         return
@@ -80,4 +82,4 @@ def stop_one(name: str, observed: Observed, now: float, deadline: float, steps: 
         return
     if not stopping.hook and not stopping.asked:
         steps.actions.append(action.SignalContainer(name))
-    steps.at(deadline)
+    steps.wake_up_at(deadline)

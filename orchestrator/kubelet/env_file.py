@@ -10,68 +10,68 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 MAX_BYTES = 1 << 20
-_LINE = re.compile(r"[ \t]*(?:#[^\n]*)?(?:\n|\Z)")
+_LINE_END = re.compile(r"[ \t]*(?:#[^\n]*)?(?:\n|\Z)")
 _NAME = re.compile(r"[ \t]*([^=\n]*[^=\s])=")
 _EMPTY = re.compile(r"[ \t][^\n]*(?:\n|\Z)")
 """After a blank, the shell takes the rest of the line for a command: the value is empty."""
 _QUOTED = re.compile(r"'([^']*)'")
 
-Files = dict[tuple[str, str], str | None]
+EnvFiles = dict[tuple[str, str], str | None]
 """The text of each file by volume and path; None for a missing file."""
 
 
-def variables(text: str) -> Iterator[tuple[str, str]]:
+def parse_env_file(text: str) -> Iterator[tuple[str, str]]:
     """The names and values in order. Raises ``ValueError`` at the first line that is not in the format."""
-    at = 0
-    while at < len(text):
-        if blank := _LINE.match(text, at):
-            at = blank.end()
+    offset = 0
+    while offset < len(text):
+        if blank := _LINE_END.match(text, offset):
+            offset = blank.end()
             continue
-        line = text.count("\n", 0, at) + 1
-        name = _NAME.match(text, at)
+        line = text.count("\n", 0, offset) + 1
+        name = _NAME.match(text, offset)
         if name is None:
             raise ValueError(f"line {line}: expected NAME='value'")
         if empty := _EMPTY.match(text, name.end()):
             yield name[1], ""
-            at = empty.end()
+            offset = empty.end()
             continue
         value = _QUOTED.match(text, name.end())
         if value is None:
             raise ValueError(f"line {line}: expected a value in single quotes")
-        rest = _LINE.match(text, value.end())
+        rest = _LINE_END.match(text, value.end())
         if rest is None:
             raise ValueError(f"line {line}: expected the end of the line or a comment after the closing quote")
         yield name[1], value[1]
-        at = rest.end()
+        offset = rest.end()
 
 
-def file_value(reference: Object, files: Files) -> str | None:
+def resolve_file_key_ref(reference: Object, files: EnvFiles) -> str | None:
     """The value of a ``fileKeyRef``; None for one that is missing and optional. Raises ``RuntimeFailure``."""
     path, key = reference["path"], reference["key"]
     text = files[reference["volumeName"], path]
     try:
-        value = next((value for name, value in variables(text or "") if name == key), "")
+        value = next((value for name, value in parse_env_file(text or "") if name == key), "")
     except ValueError as failure:
-        raise _failure(f"couldn't parse env file {path!r}: {failure}") from failure
+        raise _config_error(f"couldn't parse env file {path!r}: {failure}") from failure
     if value or reference.get("optional"):
         return value or None
     if text is None:
-        raise _failure(f"env file {path!r} not found in volume {reference['volumeName']!r}")
-    raise _failure(f"environment variable key {key!r} not found in file {path!r}")
+        raise _config_error(f"env file {path!r} not found in volume {reference['volumeName']!r}")
+    raise _config_error(f"environment variable key {key!r} not found in file {path!r}")
 
 
-def read_file(volume: Path, path: str) -> str | None:
+def read_volume_file(volume: Path, path: str) -> str | None:
     """The text of a file in a volume; None if there is none. Links that lead out of the volume are refused."""
     root = volume.resolve()
     target = (root / path).resolve()
     if not target.is_relative_to(root):
-        raise _failure(f"env file {path!r} leads out of the volume")
+        raise _config_error(f"env file {path!r} leads out of the volume")
     if not target.is_file():
         return None
     if target.stat().st_size > MAX_BYTES:
-        raise _failure(f"env file {path!r} is larger than {MAX_BYTES} bytes")
+        raise _config_error(f"env file {path!r} is larger than {MAX_BYTES} bytes")
     return target.read_text(errors="replace")
 
 
-def _failure(message: str) -> RuntimeFailure:
+def _config_error(message: str) -> RuntimeFailure:
     return RuntimeFailure("CreateContainerConfigError", message)

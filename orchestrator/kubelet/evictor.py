@@ -8,31 +8,31 @@ from collections.abc import Collection, Iterable
 
 from actors import Clock
 from actors.log import Log
-from orchestrator.kubelet.disk_limits import Disks
+from orchestrator.kubelet.disk_limits import DiskUsageRuntime
 from orchestrator.kubelet.garbage.collector import ImageCollector
-from orchestrator.kubelet.garbage.remains import remove_remains
-from orchestrator.kubelet.materials import Claims, Materials
-from orchestrator.kubelet.observed import Verdict
+from orchestrator.kubelet.garbage.remains import clean_up_ended_pods
+from orchestrator.kubelet.materials import LocalVolumeManager, VolumeManager
+from orchestrator.kubelet.observed import TerminationVerdict
 from orchestrator.kubelet.pressure import (
     DISK_PRESSURE,
     MEMORY,
     PIDS,
-    Candidate,
-    Reading,
+    EvictionCandidate,
     Shortage,
-    SoftShortages,
-    choose,
+    SignalReading,
+    SoftThresholdTracker,
+    choose_eviction_candidate,
     disk_readings,
-    eviction,
+    eviction_verdict,
+    find_shortages,
     is_critical,
-    shortages,
 )
-from orchestrator.kubelet.record import Record
+from orchestrator.kubelet.record import PodState
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.process.figures import process_ids
+from orchestrator.kubelet.runtime.process.figures import pid_availability
 from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.settings import MEMORY_AVAILABLE, PIDS_AVAILABLE, NodeSettings
-from orchestrator.kubelet.usage import Machines
+from orchestrator.kubelet.usage import MachineUsageRuntime
 
 log = Log(name="orchestrator.kubelet")
 
@@ -46,52 +46,59 @@ class Evictor:
     def __init__(
         self,
         runtime: Runtime,
-        materials: Materials,
+        volume_manager: VolumeManager,
         clock: Clock,
         settings: NodeSettings,
         images: ImageCollector | None,
     ) -> None:
         self._runtime = runtime
-        self._materials = materials
+        self._volume_manager = volume_manager
         self._clock = clock
         self._settings = settings
         self._images = images
-        self._soft = SoftShortages(settings.eviction_soft)
-        self._seen: dict[str, float] = {}
+        self._soft = SoftThresholdTracker(settings.eviction_soft)
+        self._last_observed: dict[str, float] = {}
         self.pressure: frozenset[str] = frozenset()
         """The pressure conditions of the Node, such as MemoryPressure, that are currently true."""
 
-    async def check(self, records: Collection[Record]) -> tuple[Record, Verdict] | None:
+    async def choose_eviction(self, records: Collection[PodState]) -> tuple[PodState, TerminationVerdict] | None:
         """Update ``pressure`` and choose the pod to evict, if there is one. Raises ``RuntimeFailure``."""
-        found = await self._shortages()
-        if found and found[0].condition == DISK_PRESSURE and await self._reclaim(records):
-            found = await self._shortages()
-        if not found:
+        due_shortages = await self._detect_shortages()
+        if due_shortages and due_shortages[0].condition == DISK_PRESSURE and await self._reclaim_disk(records):
+            due_shortages = await self._detect_shortages()
+        if not due_shortages:
             return None
-        alive = [one for one in records if not one.finished and one.observed.alive()]
-        if any(one.observed.verdict is not None for one in alive):
+        alive = [record for record in records if not record.finished and record.observed.has_running_container()]
+        if any(record.observed.verdict is not None for record in alive):
             return None  # A pod is already being stopped, which may free enough.
-        worst = found[0]
-        used = await self._used(worst.resource, alive)
-        chosen = choose((Candidate(one, used.get(one.uid, 0)) for one in alive if not is_critical(one)), worst.resource)
+        worst = due_shortages[0]
+        used = await self._usage_by_pod(worst.resource, alive)
+        chosen = choose_eviction_candidate(
+            (EvictionCandidate(record, used.get(record.uid, 0)) for record in alive if not is_critical(record)),
+            worst.resource,
+        )
         if chosen is None:
             log.warning("the machine runs out of a resource, and no pod can be evicted", resource=worst.resource)
             return None
-        return chosen.record, eviction(worst, chosen)
+        return chosen.record, eviction_verdict(worst, chosen)
 
-    async def _shortages(self) -> list[Shortage]:
+    async def _detect_shortages(self) -> list[Shortage]:
         """Update ``pressure``. Returns the shortages that call for an eviction now, those of hard thresholds first."""
-        readings, settings = await self._readings(), self._settings
-        hard = [*shortages(readings, settings.eviction_hard)]
-        soft = [*shortages(readings, settings.eviction_soft.thresholds)]
+        readings, settings = await self._read_signals(), self._settings
+        hard = [*find_shortages(readings, settings.eviction_hard)]
+        soft = [*find_shortages(readings, settings.eviction_soft.thresholds)]
         now = self._clock.monotonic()
-        self._seen |= {one.condition: now for one in (*hard, *soft)}
-        lasting = settings.pressure_transition_seconds
-        self.pressure = frozenset(one for one, at in self._seen.items() if now - at < lasting or at == now)
-        return [*hard, *self._soft.overdue(soft, now)]
+        self._last_observed |= {shortage.condition: now for shortage in (*hard, *soft)}
+        transition_seconds = settings.pressure_transition_seconds
+        self.pressure = frozenset(
+            condition
+            for condition, observed_at in self._last_observed.items()
+            if now - observed_at < transition_seconds or observed_at == now
+        )
+        return [*hard, *self._soft.update_overdue(soft, now)]
 
-    async def _readings(self) -> dict[str, Reading]:
-        usage = await self._runtime.machine_usage() if isinstance(self._runtime, Machines) else None
+    async def _read_signals(self) -> dict[str, SignalReading]:
+        usage = await self._runtime.machine_usage() if isinstance(self._runtime, MachineUsageRuntime) else None
         if usage is None:
             return {}
         size = self._settings.memory_bytes
@@ -101,36 +108,43 @@ class Evictor:
             readings |= disk_readings("imagefs", usage.disk if self._images is None else await self._images.disk())
         if (available := usage.memory_available_bytes) is not None:
             if size:  # The node has a configured share of the machine's memory. Either can run out.
-                available = min(available, max(size - sum((await self._used(MEMORY, ())).values()), 0))
-            readings[MEMORY_AVAILABLE] = Reading(available, size or usage.memory_capacity_bytes)
-        if PIDS_AVAILABLE in thresholds and (ids := process_ids()) is not None:
-            readings[PIDS_AVAILABLE] = Reading(*ids)
+                available = min(available, max(size - sum((await self._usage_by_pod(MEMORY, ())).values()), 0))
+            readings[MEMORY_AVAILABLE] = SignalReading(available, size or usage.memory_capacity_bytes)
+        if PIDS_AVAILABLE in thresholds and (ids := pid_availability()) is not None:
+            readings[PIDS_AVAILABLE] = SignalReading(*ids)
         return readings
 
-    async def _reclaim(self, records: Collection[Record]) -> bool:
-        """Delete the remains of ended pods, then unused images. Returns whether anything was deleted."""
-        removed = await remove_remains(records, self._runtime, self._materials)
+    async def _reclaim_disk(self, records: Collection[PodState]) -> bool:
+        """Delete the dead containers of ended pods, then unused images. Returns whether anything was deleted."""
+        removed = await clean_up_ended_pods(records, self._runtime, self._volume_manager)
         return (self._images is not None and await self._images.delete_unused(records)) or removed
 
-    async def _used(self, resource: str, records: Iterable[Record]) -> dict[str, int]:
+    async def _usage_by_pod(self, resource: str, records: Iterable[PodState]) -> dict[str, int]:
         """Each pod's usage of ``resource``, by uid. Disk usage stands in for inode usage."""
         if resource not in (MEMORY, PIDS):
-            return await self._disk(records)
-        figures = await self._runtime.figures()
+            return await self._disk_usage_by_pod(records)
+        stats = await self._runtime.collect_stats()
         if resource == MEMORY:
-            return {pod.uid: sum(one.memory_bytes for one in pod.containers) for pod in figures}
-        return {pod.uid: sum(one.details.processes if one.details else 1 for one in pod.containers) for pod in figures}
+            return {pod.uid: sum(container.memory_bytes for container in pod.containers) for pod in stats}
+        return {
+            pod.uid: sum(container.details.processes if container.details else 1 for container in pod.containers)
+            for pod in stats
+        }
 
-    async def _disk(self, records: Iterable[Record]) -> dict[str, int]:
+    async def _disk_usage_by_pod(self, records: Iterable[PodState]) -> dict[str, int]:
         """The bytes that each pod has written to its containers and to the volumes that are deleted with it."""
-        found = {}
+        usage = {}
         for record in records:
-            used = await self._materials.local_bytes(record.uid) if isinstance(self._materials, Claims) else 0
-            if isinstance(self._runtime, Disks):
-                for seen in record.observed.containers.values():
+            used = (
+                await self._volume_manager.local_bytes(record.uid)
+                if isinstance(self._volume_manager, LocalVolumeManager)
+                else 0
+            )
+            if isinstance(self._runtime, DiskUsageRuntime):
+                for container in record.observed.containers.values():
                     try:
-                        used += await self._runtime.disk_bytes(seen.id)
+                        used += await self._runtime.disk_bytes(container.id)
                     except RuntimeFailure:
                         continue  # The container has just ended.
-            found[record.uid] = used
-        return found
+            usage[record.uid] = used
+        return usage

@@ -27,7 +27,7 @@ async def is_serving(host: str, port: int, service: str, timeout_seconds: float)
     body = b""
     client = Http2Client(connect_seconds=timeout_seconds, keep_seconds=0.0)
     try:
-        connection = await client.connection(host, port)
+        connection = await client.get_connection(host, port)
         async with await connection.request("POST", CHECK_PATH, headers, _encode_request(service)) as response:
             async for chunk in response.content:
                 body += chunk
@@ -40,5 +40,5 @@ async def is_serving(host: str, port: int, service: str, timeout_seconds: float)
 
 def _encode_request(service: str) -> bytes:
     """A ``HealthCheckRequest`` as an uncompressed gRPC message."""
-    message = wire.text(SERVICE_FIELD, service) if service else b""
+    message = wire.encode_string_field(SERVICE_FIELD, service) if service else b""
     return b"\x00" + len(message).to_bytes(4, "big") + message

@@ -9,7 +9,7 @@ from orchestrator.kubelet.messages import Heartbeat
 from orchestrator.kubelet.node import HEARTBEAT_SECONDS, seconds_to_slot
 
 
-class _Slot:
+class _HeartbeatSlot:
     __slots__ = ("due", "handle", "kubelets")
 
     def __init__(self, due: float) -> None:
@@ -18,7 +18,7 @@ class _Slot:
         self.kubelets: dict[Ref[Heartbeat], None] = {}
 
 
-class Heartbeats:
+class HeartbeatScheduler:
     """Sends ``Heartbeat`` to the kubelets of each slot every ten seconds, without drift.
 
     All kubelets of a process share one instance. Its timers run in the ``contextvars`` context of its creator, so that
@@ -30,16 +30,16 @@ class Heartbeats:
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._context = contextvars.copy_context()
-        self._slots: dict[int, _Slot] = {}
+        self._slots: dict[int, _HeartbeatSlot] = {}
 
     def join(self, kubelet: Ref[Heartbeat], slot: int) -> None:
         """Send ``kubelet`` heartbeats, beginning with the next one of ``slot``."""
-        held = self._slots.get(slot)
-        if held is None:
-            first = seconds_to_slot(self._clock.time(), slot)
-            held = self._slots[slot] = _Slot(self._clock.monotonic() + first)
-            self._arm(held, first)
-        held.kubelets[kubelet] = None
+        slot_state = self._slots.get(slot)
+        if slot_state is None:
+            first_delay = seconds_to_slot(self._clock.time(), slot)
+            slot_state = self._slots[slot] = _HeartbeatSlot(self._clock.monotonic() + first_delay)
+            self._schedule_timer(slot_state, first_delay)
+        slot_state.kubelets[kubelet] = None
 
     def leave(self, kubelet: Ref[Heartbeat]) -> None:
         """Stop sending heartbeats to ``kubelet``. Does nothing for a kubelet that has none."""
@@ -50,11 +50,11 @@ class Heartbeats:
                 assert slot.handle is not None, "a slot with kubelets has its timer"
                 slot.handle.cancel()
 
-    def _arm(self, slot: _Slot, seconds: float) -> None:
-        slot.handle = self._context.run(self._clock.call_later, seconds, lambda: self._beat(slot))
+    def _schedule_timer(self, slot: _HeartbeatSlot, seconds: float) -> None:
+        slot.handle = self._context.run(self._clock.call_later, seconds, lambda: self._send_heartbeats(slot))
 
-    def _beat(self, slot: _Slot) -> None:
+    def _send_heartbeats(self, slot: _HeartbeatSlot) -> None:
         slot.due += HEARTBEAT_SECONDS
-        self._arm(slot, max(0.0, slot.due - self._clock.monotonic()))
+        self._schedule_timer(slot, max(0.0, slot.due - self._clock.monotonic()))
         for kubelet in slot.kubelets:
             kubelet.tell_nowait(Heartbeat())

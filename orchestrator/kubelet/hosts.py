@@ -9,7 +9,7 @@ from orchestrator.kubelet.runtime.runtime import SandboxConfig
 
 HEADER = "# Kubernetes-managed hosts file.\n"
 NODE_HEADER = "# Kubernetes-managed hosts file (host network).\n"
-LOCAL = """127.0.0.1\tlocalhost
+LOCALHOST_ENTRIES = """127.0.0.1\tlocalhost
 ::1\tlocalhost ip6-localhost ip6-loopback
 fe00::0\tip6-localnet
 fe00::0\tip6-mcastprefix
@@ -18,21 +18,21 @@ fe00::2\tip6-allrouters
 """
 
 
-def hosts_text(config: SandboxConfig, ip: str, of_node: str, ipv6: str = "") -> str:
+def hosts_text(config: SandboxConfig, ip: str, node_hosts: str, ipv6: str = "") -> str:
     """The text of a pod's ``/etc/hosts``.
 
-    Pods with ``hostNetwork`` extend ``of_node``, the text of the node's own file. ``ipv6`` is the address of a
+    Pods with ``hostNetwork`` extend ``node_hosts``, the text of the node's own file. ``ipv6`` is the address of a
     dual-stack pod in addition to ``ip``.
     """
     if config.host_network:
-        return NODE_HEADER + of_node + _aliases(config)
+        return NODE_HEADER + node_hosts + _format_host_aliases(config)
     hostname = config.hostname or config.name
     names = f"{hostname}.{config.domain}\t{hostname}" if config.domain else hostname
-    second = f"{ipv6}\t{names}\n" if ipv6 else ""
-    return f"{HEADER}{LOCAL}{ip}\t{names}\n{second}{_aliases(config)}"
+    ipv6_line = f"{ipv6}\t{names}\n" if ipv6 else ""
+    return f"{HEADER}{LOCALHOST_ENTRIES}{ip}\t{names}\n{ipv6_line}{_format_host_aliases(config)}"
 
 
-def _aliases(config: SandboxConfig) -> str:
+def _format_host_aliases(config: SandboxConfig) -> str:
     if not config.host_aliases:
         return ""
     lines = "".join("\t".join((address, *names)) + "\n" for address, names in config.host_aliases)

@@ -7,13 +7,14 @@ from pathlib import Path
 from orchestrator.kubelet.hosts import hosts_text
 from orchestrator.kubelet.runtime.runtime import SandboxConfig
 
-HOSTS = Path("/etc/hosts")
+HOSTS_PATH = Path("/etc/hosts")
 
 
 def write_hosts(file: Path, config: SandboxConfig, ip: str, ipv6: str = "") -> None:
-    """Running containers may read ``file`` at any moment, so it is only written when its content changes."""
-    of_node = HOSTS.read_text() if config.host_network and HOSTS.exists() else ""
-    text = hosts_text(config, ip, of_node, ipv6)
+    """Write a pod's ``/etc/hosts`` to ``file``, but only if its content changes: running containers may read it at any
+    time."""
+    node_hosts = HOSTS_PATH.read_text() if config.host_network and HOSTS_PATH.exists() else ""
+    text = hosts_text(config, ip, node_hosts, ipv6)
     if file.exists() and file.read_text() == text:
         return
     file.parent.mkdir(parents=True, exist_ok=True)

@@ -10,13 +10,13 @@ import msgspec
 T = TypeVar("T", bound=msgspec.Struct)
 
 
-def save(record: msgspec.Struct, file: Path) -> None:
+def save_state(record: msgspec.Struct, file: Path) -> None:
     """Replace the file as a whole, so that a crash leaves the old or the new record."""
-    draft = file.with_suffix(".tmp")
-    draft.write_bytes(msgspec.json.encode(record))
-    draft.replace(file)
+    temp_path = file.with_suffix(".tmp")
+    temp_path.write_bytes(msgspec.json.encode(record))
+    temp_path.replace(file)
 
 
-def load(kind: type[T], file: Path) -> T:
+def load_state(kind: type[T], file: Path) -> T:
     """The record in a file; one without entries if there is none."""
     return msgspec.json.decode(file.read_bytes(), type=kind) if file.exists() else kind()

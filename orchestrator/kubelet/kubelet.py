@@ -1,8 +1,8 @@
 """The kubelet's actor, which keeps the pods of one node as their objects specify.
 
-It holds a ``Record`` for each pod and can rebuild all of them from the API server and the runtime: after a restart it
-lists the pods, adopts running containers and removes orphans. ``Driver`` brings each pod to its specified state, in a
-task that lives while the pod needs work, or within the actor's handler if the runtime does no I/O. The seeded
+It holds a ``PodState`` for each pod and can rebuild all of them from the API server and the runtime: after a restart it
+lists the pods, adopts running containers and removes orphans. ``PodWorker`` brings each pod to its specified state, in
+a task that lives while the pod needs work, or within the actor's handler if the runtime does no I/O. The seeded
 simulation runs both ways. Statuses are written in batches.
 """
 
@@ -16,25 +16,25 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from actors import Clock, Down, ReceiveTimeout
 from actors.log import Log
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.apimachinery.interned import interned_at
+from orchestrator.apimachinery.interned import intern_revision
 from orchestrator.client.client import Client, Listing
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import PODS
-from orchestrator.client.recorder import WARNING, Involved, Recorder
-from orchestrator.client.reflector import Open, Query, Reflector, ReflectorMessage
-from orchestrator.kubelet.admission import refuse
-from orchestrator.kubelet.answers import Answers
-from orchestrator.kubelet.driver import Driver
-from orchestrator.kubelet.executor import Executor
-from orchestrator.kubelet.heartbeats import Heartbeats
-from orchestrator.kubelet.hook import Hooks
-from orchestrator.kubelet.materials import Claims, Devices, Materials
+from orchestrator.client.recorder import WARNING, EventRecorder, InvolvedObject
+from orchestrator.client.reflector import OpenWatch, Reflector, ReflectorMessage, WatchQuery
+from orchestrator.kubelet.admission import check_admission
+from orchestrator.kubelet.answers import NodeRequestHandler
+from orchestrator.kubelet.driver import PodWorker
+from orchestrator.kubelet.executor import ActionExecutor
+from orchestrator.kubelet.heartbeats import HeartbeatScheduler
+from orchestrator.kubelet.hook import HookRunner
+from orchestrator.kubelet.materials import DeviceProvider, LocalVolumeManager, VolumeManager
 from orchestrator.kubelet.messages import (
-    Beaten,
     CheckWatch,
     Describe,
     FindOrphans,
     Heartbeat,
+    HeartbeatFinished,
     KubeletRequest,
     KubeletSignal,
     KubeletStatus,
@@ -47,39 +47,39 @@ from orchestrator.kubelet.messages import (
     Wake,
 )
 from orchestrator.kubelet.node import STATUS_HEARTBEATS, NodeConfig
-from orchestrator.kubelet.node_keeper import NodeKeeper
-from orchestrator.kubelet.observed import Verdict
-from orchestrator.kubelet.placement import Placement, is_new, is_unchecked
+from orchestrator.kubelet.node_keeper import NodeReporter
+from orchestrator.kubelet.observed import TerminationVerdict
+from orchestrator.kubelet.placement import NodeFitChecker, is_new, needs_fit_check
 from orchestrator.kubelet.pod import CONFIG_MIRROR, decode_spec, decode_uid
-from orchestrator.kubelet.pressure import rejection
+from orchestrator.kubelet.pressure import pressure_rejection
 from orchestrator.kubelet.prober import Prober
-from orchestrator.kubelet.probes import Probes
-from orchestrator.kubelet.record import Record
-from orchestrator.kubelet.registrations import Registrations
-from orchestrator.kubelet.reporter import Reporter
-from orchestrator.kubelet.resize import Resize, noticed, restored
+from orchestrator.kubelet.probes import ProbeManager
+from orchestrator.kubelet.record import PodState
+from orchestrator.kubelet.registrations import RegistrationLimiter
+from orchestrator.kubelet.reporter import PodEventReporter
+from orchestrator.kubelet.resize import ResizeState, detect_resize, restore_resize
 from orchestrator.kubelet.resizer import Resizer
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Runtime
-from orchestrator.kubelet.shutdown import REJECTED, Shutdown
-from orchestrator.kubelet.status import Host
+from orchestrator.kubelet.shutdown import SHUTDOWN_REJECTION, NodeShutdown
+from orchestrator.kubelet.status import HostInfo
 from orchestrator.kubelet.status_writer import StatusWriter
-from orchestrator.kubelet.wakes import Wakes
+from orchestrator.kubelet.wakes import WakeQueue
 from orchestrator.store.protocol import Changes, Event, WatchEnded
 
 if TYPE_CHECKING:
     from orchestrator.kubelet.garbage.collector import ImageCollector
-    from orchestrator.kubelet.static.manifests import Manifests
-    from orchestrator.kubelet.static.pods import StaticPods
-    from orchestrator.kubelet.upkeep import Upkeep
+    from orchestrator.kubelet.static.manifests import ManifestReader
+    from orchestrator.kubelet.static.pods import StaticPodManager
+    from orchestrator.kubelet.upkeep import Housekeeping
 
 REFRESH_SECONDS = 10.0
-"""Interval of ``Upkeep``."""
+"""Interval of ``Housekeeping``."""
 MAX_STEP_BACK_SECONDS = 2.0
 """The largest backward step of the wall clock that the kubelet ignores. Restarts and probes are late by that step."""
 WAIT_SECONDS = 0.5
 """While heartbeats get no reply from the API server, opening a watch is postponed in steps of this length."""
-HURRY_SECONDS = 0.5
+DEADLINE_TOLERANCE_SECONDS = 0.5
 """A repeated ``StopPods`` counts only if its deadline is earlier by more than this, because message delays vary."""
 
 log = Log(name="orchestrator.kubelet")
@@ -89,30 +89,33 @@ class ClockSetBack(Exception):
     """The wall clock was set back. A new kubelet plans everything again."""
 
 
-class PodWorkers(NamedTuple):
+class PodServices(NamedTuple):
     """The parts of a kubelet that are needed only once its node has pods."""
 
-    driver: Driver
+    pod_worker: PodWorker
     writer: StatusWriter
-    wakes: Wakes
+    wakes: WakeQueue
     resizer: Resizer
-    placement: Placement
+    placement: NodeFitChecker
 
 
 class Kubelet(Reflector):
-    """``runtime``, ``prober``, ``manifests`` and ``images`` belong to this node and outlive the actor. All kubelets of
-    the process share ``registrations`` and ``heartbeats``. ``clock`` defaults to the system's."""
+    """The actor of one node.
+
+    ``runtime``, ``prober``, ``manifests`` and ``images`` belong to this node and outlive the actor. All kubelets of the
+    process share ``registrations`` and ``heartbeats``. ``clock`` defaults to the system's.
+    """
 
     backoff_max_seconds = 10.0
     """The longest back-off, also between attempts to register the node."""
 
     # Few nodes use these attributes. As class-level defaults they cost the other nodes no memory.
-    _manifests: Manifests | None = None
+    _manifests: ManifestReader | None = None
     _images: ImageCollector | None = None
-    _static: StaticPods | None = None
-    _upkeep: Upkeep | None = None
-    _shutdown: Shutdown | None = None
-    _beating = False
+    _static: StaticPodManager | None = None
+    _housekeeping: Housekeeping | None = None
+    _shutdown: NodeShutdown | None = None
+    _heartbeat_in_flight = False
 
     def __init__(
         self,
@@ -120,13 +123,13 @@ class Kubelet(Reflector):
         config: NodeConfig,
         runtime: Runtime,
         prober: Prober,
-        materials: Materials,
-        recorder: Recorder,
-        registrations: Registrations,
-        heartbeats: Heartbeats,
+        volume_manager: VolumeManager,
+        recorder: EventRecorder,
+        registrations: RegistrationLimiter,
+        heartbeats: HeartbeatScheduler,
         clock: Clock | None = None,
         *,
-        manifests: Manifests | None = None,
+        manifests: ManifestReader | None = None,
         images: ImageCollector | None = None,
     ) -> None:
         super().__init__(client)
@@ -138,149 +141,158 @@ class Kubelet(Reflector):
         self._config = config
         self._runtime = runtime
         self._prober = prober
-        self._materials = materials
+        self._volume_manager = volume_manager
         self._recorder = recorder
-        self._records: dict[str, Record] = {}
-        self._beats = 0
+        self._records: dict[str, PodState] = {}
+        self._heartbeat_count = 0
         self._wall_offset: float | None = None
         # Wall time minus monotonic time, at the last heartbeat.
         self._stop_by: float | None = None
-        self._node: NodeKeeper
+        self._node: NodeReporter
         self._reporting: asyncio.Task[None]
         # This task tells the API server that the node shuts down.
-        self._unchecked: list[Record] = []
+        self._unchecked: list[PodState] = []
         """New pods that may not fit the node."""
         self._resizing = False
         """Whether a pod has a resize under way."""
-        self._workers: PodWorkers | None = None
+        self._pod_services: PodServices | None = None
         # Created with the first pod, to save memory on empty nodes.
 
     async def start(self) -> None:
-        self._node = NodeKeeper(self._client, self._config, self._runtime, self._clock or self.context.clock)
-        await self._runtime.start(self._pod_changed)
-        if isinstance(self._materials, Devices) and self._materials.devices is not None:
-            await self._materials.devices.open()
-            self._node.devices = self._materials.devices
-        if isinstance(self._materials, Claims):
-            await self._materials.open()
-        if self._materials.refreshes:
+        self._node = NodeReporter(self._client, self._config, self._runtime, self._clock or self.context.clock)
+        await self._runtime.start(self._request_pod_sync)
+        if isinstance(self._volume_manager, DeviceProvider) and self._volume_manager.devices is not None:
+            await self._volume_manager.devices.open()
+            self._node.devices = self._volume_manager.devices
+        if isinstance(self._volume_manager, LocalVolumeManager):
+            await self._volume_manager.open()
+        if self._volume_manager.refreshes:
             self.context.send_every(REFRESH_SECONDS, Refresh())
         if self._manifests is not None:
-            await self._start_static(self._manifests)
+            await self._start_static_pods(self._manifests)
         if self._config.register:
-            self._registrations.ask(self.context.ref)
+            self._registrations.request_slot(self.context.ref)
         else:
-            self.context.ref.tell_nowait(Open(0))
+            self.context.ref.tell_nowait(OpenWatch(0))
 
-    def _pod_workers(self) -> PodWorkers:
-        if self._workers is None:
-            self._workers = self._assemble()
-        return self._workers
+    def _get_pod_services(self) -> PodServices:
+        if self._pod_services is None:
+            self._pod_services = self._create_pod_services()
+        return self._pod_services
 
-    def _assemble(self) -> PodWorkers:
+    def _create_pod_services(self) -> PodServices:
         context = self.context
         clock = self._clock or context.clock
-        host = self._host()
-        reporter = Reporter(self._recorder, normal=self._config.normal_events)
-        spawn, poke = context.task, self._pod_changed
-        writer = StatusWriter(self._client, host, clock, spawn=spawn, forget=self._forget, keep=self._keep_static)
-        probes = Probes(self._prober, reporter, clock, spawn=spawn, poke=poke)
-        hooks = Hooks(self._runtime, self._prober, clock)
+        host = self._host_info()
+        reporter = PodEventReporter(self._recorder, normal=self._config.normal_events)
+        spawn, request_sync = context.task, self._request_pod_sync
+        writer = StatusWriter(
+            self._client, host, clock, spawn=spawn, forget=self._forget_pod, store_static=self._store_static_status
+        )
+        probes = ProbeManager(self._prober, reporter, clock, spawn=spawn, request_sync=request_sync)
+        hooks = HookRunner(self._runtime, self._prober, clock)
         resizer = Resizer(self._client, self._config.name, self._runtime, reporter, clock)
         shared = (hooks, resizer, reporter, clock, host)
-        ensure = (self._images or self._runtime).ensure_image
-        executor = Executor(self._runtime, self._materials, *shared, spawn=spawn, poke=poke, ensure=ensure)
-        driver = Driver(self._runtime, executor, probes, writer, clock)
-        placement = Placement(self._client, self._config.name, clock)
-        return PodWorkers(driver, writer, Wakes(clock, self._wake), resizer, placement)
+        ensure_image = (self._images or self._runtime).ensure_image
+        executor = ActionExecutor(
+            self._runtime,
+            self._volume_manager,
+            *shared,
+            spawn=spawn,
+            request_sync=request_sync,
+            ensure_image=ensure_image,
+        )
+        pod_worker = PodWorker(self._runtime, executor, probes, writer, clock)
+        placement = NodeFitChecker(self._client, self._config.name, clock)
+        return PodServices(pod_worker, writer, WakeQueue(clock, self._send_wake), resizer, placement)
 
-    def _host(self) -> Host:
-        return Host(self._config.address, self._runtime.name, self._config.ipv6)
+    def _host_info(self) -> HostInfo:
+        return HostInfo(self._config.address, self._runtime.name, self._config.ipv6)
 
     async def receive(self, message: KubeletRequest | KubeletSignal | ReflectorMessage) -> Any:
         match message:
             case Changes():
-                await self._changes(message)
+                await self._handle_watch_frame(message)
             case PodChanged(uid=uid):
-                await self._drive_all([self._records[uid]] if uid in self._records else [])
+                await self._sync_pods([self._records[uid]] if uid in self._records else [])
             case Wake():
-                await self._probe(self._pod_workers().wakes.due(self._records))
+                await self._run_due_probes(self._get_pod_services().wakes.pop_due(self._records))
             case Refresh():
-                self._refresh()
+                self._start_housekeeping()
             case ManifestsChanged():
-                await self._drive_all(self._static_changes())
+                await self._sync_pods(self._admit_static_changes())
             case FindOrphans():
-                await self._find_orphans(set())
+                await self._try_remove_orphans(set())
             case Heartbeat():
-                await self._beat()
+                await self._handle_heartbeat()
             case CheckWatch():
-                await self._check_silence()
-            case Beaten(regained=regained):
-                self._beating = False
-                await self._after_beat(regained=regained)
-            case Register() if self._is_remote():
-                self.context.task(self._register(), "registration")
+                await self._reopen_if_silent()
+            case HeartbeatFinished(regained=regained):
+                self._heartbeat_in_flight = False
+                await self._after_heartbeat(regained=regained)
+            case Register() if self._can_requests_hang():
+                self.context.task(self._register_node(), "registration")
             case Register():
-                await self._register()
+                await self._register_node()
             case StopPods(seconds=seconds):
                 return await self._stop_pods(seconds)
             case ShutDown():
-                return await self._shut_down()
+                return await self._advance_shutdown()
             case Describe():
-                return self._describe()
-            case Open() if self._node.silent and self._is_remote():
+                return self._build_status()
+            case OpenWatch() if self._node.silent and self._can_requests_hang():
                 self.context.send_after(WAIT_SECONDS, message)
-            case Open() | WatchEnded() | Down() | ReceiveTimeout():
+            case OpenWatch() | WatchEnded() | Down() | ReceiveTimeout():
                 await super().receive(message)
             case _:
-                return await self._answers().answer(message, self._now())
+                return await self._request_handler().handle_request(message, self._wall_time())
         return None
 
-    def _answers(self) -> Answers:
-        terminations = None if self._workers is None else self._workers.driver.terminations
+    def _request_handler(self) -> NodeRequestHandler:
+        terminations = None if self._pod_services is None else self._pod_services.pod_worker.terminations
         mirrors = None if self._static is None else self._static.mirrors
-        parts = (self.context, self._config, self._runtime, self._materials, self._records)
-        return Answers(*parts, terminations, mirrors, self._images)
+        parts = (self.context, self._config, self._runtime, self._volume_manager, self._records)
+        return NodeRequestHandler(*parts, terminations, mirrors, self._images)
 
-    def _refresh(self) -> None:
-        if self._upkeep is None:
-            from orchestrator.kubelet.upkeep import Upkeep
+    def _start_housekeeping(self) -> None:
+        if self._housekeeping is None:
+            from orchestrator.kubelet.upkeep import Housekeeping
 
-            parts = (self.context, self._runtime, self._materials)
-            self._upkeep = Upkeep(
-                *parts, node=self._node, records=self._records, images=self._images, evict=self._evict
+            parts = (self.context, self._runtime, self._volume_manager)
+            self._housekeeping = Housekeeping(
+                *parts, node=self._node, records=self._records, images=self._images, evict=self._evict_pod
             )
-        self._upkeep.begin()
+        self._housekeeping.start_round()
 
-    def _evict(self, record: Record, verdict: Verdict) -> None:
+    def _evict_pod(self, record: PodState, verdict: TerminationVerdict) -> None:
         if record.observed.verdict is None:
-            self._end(record, verdict)
-            self._pod_changed(record.uid)
+            self._fail_pod(record, verdict)
+            self._request_pod_sync(record.uid)
 
     async def stop(self, exit: Any) -> None:
-        if self._workers is not None:
-            self._workers.wakes.stop()
-        self._registrations.done(self.context.ref)
+        if self._pod_services is not None:
+            self._pod_services.wakes.stop()
+        self._registrations.release_slot(self.context.ref)
         self._heartbeats.leave(self.context.ref)
         await super().stop(exit)
         await self._runtime.close()
-        if isinstance(self._materials, Devices) and self._materials.devices is not None:
-            await self._materials.devices.close()
-        if isinstance(self._materials, Claims):
-            await self._materials.close()
+        if isinstance(self._volume_manager, DeviceProvider) and self._volume_manager.devices is not None:
+            await self._volume_manager.devices.close()
+        if isinstance(self._volume_manager, LocalVolumeManager):
+            await self._volume_manager.close()
 
-    def _now(self) -> float:
+    def _wall_time(self) -> float:
         return (self._clock or self.context.clock).time()
 
-    def _pod_changed(self, uid: str) -> None:
+    def _request_pod_sync(self, uid: str) -> None:
         self.context.ref.tell_nowait(PodChanged(uid))
 
-    def _wake(self) -> None:
+    def _send_wake(self) -> None:
         self.context.ref.tell_nowait(Wake())
 
     # The Node and Lease objects
 
-    def _is_remote(self) -> bool:
+    def _can_requests_hang(self) -> bool:
         """Whether API requests can hang until their timeout.
 
         If so, the message handler does not await them, because containers must be restarted and probed while the API
@@ -288,37 +300,37 @@ class Kubelet(Reflector):
         """
         return self._runtime.does_io and self._client.transport.may_fall_silent
 
-    async def _register(self) -> None:
+    async def _register_node(self) -> None:
         try:
             await self._try_register()
         finally:
-            self._registrations.done(self.context.ref)
+            self._registrations.release_slot(self.context.ref)
 
     async def _try_register(self) -> None:
         try:
             await self._node.register()
         except (StatusError, TransportError, RuntimeFailure) as failure:
             log.warning("the node could not register", node=self._config.name, reason=str(failure))
-            self.context.send_after(self._delay(), Register())
+            self.context.send_after(self._next_watch_backoff(), Register())
             return
         self._failures = 0
         await self._node.heartbeat()
         self._heartbeats.join(self.context.ref, self.context.random.randrange(self._config.heartbeat_slots))
         if self._listed:
             return
-        if self._is_remote():
-            self.context.ref.tell_nowait(Open(self._attempt))
+        if self._can_requests_hang():
+            self.context.ref.tell_nowait(OpenWatch(self._attempt))
         else:
-            await self._open()
+            await self._list_and_watch()
 
-    async def _report(self) -> None:
+    async def _report_node_status(self) -> None:
         if not self._node.uid:
             try:
                 await self._node.register()
             except (StatusError, TransportError) as failure:
                 log.warning("the node could not register", node=self._config.name, reason=str(failure))
             return
-        await self._node.report()
+        await self._node.report_status()
 
     def _check_clock(self) -> None:
         clock = self._clock or self.context.clock
@@ -326,252 +338,258 @@ class Kubelet(Reflector):
         if before is not None and before - self._wall_offset > MAX_STEP_BACK_SECONDS:
             raise ClockSetBack(f"the clock was set back by {before - self._wall_offset:.0f} s")
 
-    async def _beat(self) -> None:
+    async def _handle_heartbeat(self) -> None:
         if self._runtime.does_io:  # Simulated machines may have a wrong clock on purpose.
             self._check_clock()
-        if not self._is_remote():
-            await self._after_beat(regained=await self._node.heartbeat())
-        elif not self._beating:
-            self._beating = True
-            self.context.task(self._beat_aside(), "heartbeat")
+        if not self._can_requests_hang():
+            await self._after_heartbeat(regained=await self._node.heartbeat())
+        elif not self._heartbeat_in_flight:
+            self._heartbeat_in_flight = True
+            self.context.task(self._heartbeat_in_background(), "heartbeat")
 
-    async def _beat_aside(self) -> None:
-        self.context.ref.tell_nowait(Beaten(await self._node.heartbeat()))
+    async def _heartbeat_in_background(self) -> None:
+        self.context.ref.tell_nowait(HeartbeatFinished(await self._node.heartbeat()))
 
-    async def _after_beat(self, *, regained: bool) -> None:
-        if self._node.silent and self._is_remote():
+    async def _after_heartbeat(self, *, regained: bool) -> None:
+        if self._node.silent and self._can_requests_hang():
             return
         if regained:
             # Frames may have been lost during the outage, and the watch may be dead.
-            await self._reopen("the API server is reached again")
+            await self._reopen_watch("the API server is reached again")
         elif self._is_silent():
             # The check goes through the mailbox, behind frames that arrived during the heartbeat, which may be slow.
             self.context.ref.tell_nowait(CheckWatch())
         if self._resizing:
-            await self._drive_resized([])
-        self._beats += 1
-        if self._beats % STATUS_HEARTBEATS == 0:
-            await self._report()
+            await self._sync_with_resizes([])
+        self._heartbeat_count += 1
+        if self._heartbeat_count % STATUS_HEARTBEATS == 0:
+            await self._report_node_status()
 
     # Static pods
 
-    def _static_pods(self) -> StaticPods:
+    def _get_static_pods(self) -> StaticPodManager:
         if self._static is None:
-            from orchestrator.kubelet.static.mirrors import Mirrors
-            from orchestrator.kubelet.static.pods import StaticPods
+            from orchestrator.kubelet.static.mirrors import MirrorPodManager
+            from orchestrator.kubelet.static.pods import StaticPodManager
 
-            host, clock, name = self._host(), self._clock or self.context.clock, self._config.name
-            warn = partial(self._recorder.event, Involved("v1", "Node", "", name, uid=name), WARNING)
-            mirrors = Mirrors(self.context, self._client, self._node, host, clock, self._recorder)
-            self._static = StaticPods(self.context, mirrors, host, clock, warn)
+            host, clock, name = self._host_info(), self._clock or self.context.clock, self._config.name
+            warn = partial(self._recorder.event, InvolvedObject("v1", "Node", "", name, uid=name), WARNING)
+            mirrors = MirrorPodManager(self.context, self._client, self._node, host, clock, self._recorder)
+            self._static = StaticPodManager(self.context, mirrors, host, clock, warn)
         return self._static
 
-    async def _start_static(self, manifests: Manifests) -> None:
+    async def _start_static_pods(self, manifests: ManifestReader) -> None:
         """Start the static pods before contacting the API server.
 
         Pods of outdated manifests are removed first, because they may hold the same host ports.
         """
-        static = self._static_pods()
+        static = self._get_static_pods()
         await static.start(manifests, self._runtime)
         try:
             await self._remove_orphans(static.is_outdated)
         except RuntimeFailure as failure:
             log.warning("old static pods were not removed", node=self._config.name, reason=failure.message)
-        await self._drive_all(self._static_changes())
+        await self._sync_pods(self._admit_static_changes())
 
-    def _static_changes(self) -> list[Record]:
-        new, ending = self._static_pods().changes()
+    def _admit_static_changes(self) -> list[PodState]:
+        new, ending = self._get_static_pods().apply_changes()
         for record in new:
-            self._admit(record)
+            self._admit_pod(record)
         return [*new, *ending]
 
-    def _keep_static(self, record: Record) -> None:
-        self._static_pods().keep_status(record)
+    def _store_static_status(self, record: PodState) -> None:
+        self._get_static_pods().store_status(record)
         if record.finished:
-            self._forget(record)
+            self._forget_pod(record)
 
     # The pods
 
-    def _query(self) -> Query:
-        return Query(PODS, fields=f"spec.nodeName={self._config.name}")
+    def _build_watch_query(self) -> WatchQuery:
+        return WatchQuery(PODS, fields=f"spec.nodeName={self._config.name}")
 
-    async def _replace(self, listing: Listing) -> None:
-        touched: list[Record] = []
+    async def _replace_objects(self, listing: Listing) -> None:
+        touched: list[PodState] = []
         metadata = [(item.decode_metadata(), item) for item in listing.items]
-        here = {meta["uid"] for meta, _ in metadata}
+        listed_uids = {meta["uid"] for meta, _ in metadata}
         # The oldest pod first, because it has priority for exclusive resources such as host ports.
         for _, item in sorted(metadata, key=lambda pair: str(pair[0].get("creationTimestamp"))):
-            record = self._put(item.metadata, item.status, item.rest, item.revision)
+            record = self._store_pod(item.metadata, item.status, item.rest, item.revision)
             if record is not None:
                 touched.append(record)
         for record in list(self._records.values()):
-            if record.uid not in here and not record.static:
+            if record.uid not in listed_uids and not record.static:
                 record.observed.gone = True
                 touched.append(record)
         if self._static is not None:
-            self._static.mirrors.listed(here)
-        await self._find_orphans(here)
-        await (self._drive_resized(touched) if self._resizing else self._drive_all(touched))
+            self._static.mirrors.on_pods_listed(listed_uids)
+        await self._try_remove_orphans(listed_uids)
+        await (self._sync_with_resizes(touched) if self._resizing else self._sync_pods(touched))
 
-    async def _find_orphans(self, here: set[str]) -> None:
+    async def _try_remove_orphans(self, listed_uids: set[str]) -> None:
         try:
-            await self._remove_orphans(lambda uid: uid not in here)
+            await self._remove_orphans(lambda uid: uid not in listed_uids)
         except RuntimeFailure as failure:
             log.warning("orphans were not removed", node=self._config.name, reason=failure.message)
             self.context.send_after(REFRESH_SECONDS, FindOrphans())
 
     async def _remove_orphans(self, is_orphan: Callable[[str], bool]) -> None:
         """Remove pods from the runtime that neither the API server nor a manifest has."""
-        for held in await self._runtime.pods():
-            if is_orphan(held.uid) and held.uid not in self._records:
-                log.info("orphan removed", pod=f"{held.namespace}/{held.name}", uid=held.uid)
-                await self._runtime.remove_pod(held.uid)
-                await self._materials.forget(held.uid)
+        for runtime_pod in await self._runtime.pods():
+            if is_orphan(runtime_pod.uid) and runtime_pod.uid not in self._records:
+                log.info("orphan removed", pod=f"{runtime_pod.namespace}/{runtime_pod.name}", uid=runtime_pod.uid)
+                await self._runtime.remove_pod(runtime_pod.uid)
+                await self._volume_manager.remove_volumes(runtime_pod.uid)
 
-    def _apply(self, events: list[Event]) -> Awaitable[None] | None:
-        touched: dict[str, Record] = {}
+    def _apply_watch_events(self, events: list[Event]) -> Awaitable[None] | None:
+        touched: dict[str, PodState] = {}
         for event in events:
-            record = self._take(event)
+            record = self._apply_pod_event(event)
             if record is not None:
                 touched[record.uid] = record
         if self._resizing:
-            return self._drive_resized(list(touched.values()))
-        return self._drive_all(list(touched.values())) if touched else None
+            return self._sync_with_resizes(list(touched.values()))
+        return self._sync_pods(list(touched.values())) if touched else None
 
-    def _take(self, event: Event) -> Record | None:
+    def _apply_pod_event(self, event: Event) -> PodState | None:
         if not event.deleted:
             metadata, status, rest = event.value.parts
-            return self._put(metadata, status, rest, event.value.mod_revision)
+            return self._store_pod(metadata, status, rest, event.value.mod_revision)
         _, namespace, name = event.value.key.rsplit("/", 2)
         if self._static is not None:
-            self._static.mirrors.deleted(f"{namespace}/{name}")
+            self._static.mirrors.on_pod_deleted(f"{namespace}/{name}")
         for record in self._records.values():
             if record.name == name and record.namespace == namespace and not (record.static or record.observed.gone):
                 record.observed.gone = True
                 return record
         return None
 
-    def _put(self, metadata: bytes, status: bytes, rest: bytes, revision: int) -> Record | None:
+    def _store_pod(self, metadata: bytes, status: bytes, rest: bytes, revision: int) -> PodState | None:
         """Store a pod. Returns its record if it may need work."""
         uid = decode_uid(metadata)
         record = self._records.get(uid)
         if record is not None:
-            held = (record.metadata, record.status, record.rest)
-            metadata, status, rest = interned_at(revision, (metadata, status, rest), held)
-            changed = record.take(metadata, status, rest, revision)
-            if changed and record.rest != held[2]:
-                self._note_resize(record, noticed(record.observed.resize, decode_spec(held[2]), record.pod().spec))
+            previous = (record.metadata, record.status, record.rest)
+            metadata, status, rest = intern_revision(revision, (metadata, status, rest), previous)
+            changed = record.update_object(metadata, status, rest, revision)
+            if changed and record.rest != previous[2]:
+                self._set_resize(
+                    record, detect_resize(record.observed.resize, decode_spec(previous[2]), record.pod().spec)
+                )
             return record if changed else None
-        metadata, status, rest = interned_at(revision, (metadata, status, rest))
-        record = Record(metadata, status, rest, revision, self._now())
-        return self._admit(record)
+        metadata, status, rest = intern_revision(revision, (metadata, status, rest))
+        record = PodState(metadata, status, rest, revision, self._wall_time())
+        return self._admit_pod(record)
 
-    def _admit(self, record: Record) -> Record | None:
+    def _admit_pod(self, record: PodState) -> PodState | None:
         """Admit a pod that is new to this kubelet, or fail it if it may not run here.
 
         Returns its record, or None for a mirror pod.
         """
         pod = record.pod()
         if not record.static and CONFIG_MIRROR in (pod.metadata.annotations or ()):
-            self._static_pods().mirrors.seen(record)
+            self._get_static_pods().mirrors.on_mirror_updated(record)
             return None
-        verdict = refuse(record, self._records, self._config.settings.unsafe_sysctls)
+        verdict = check_admission(record, self._records, self._config.settings.unsafe_sysctls)
         if (self._shutdown or self._node.pressure) and verdict is None and is_new(pod):
-            verdict = REJECTED if self._shutdown else rejection(record, self._node.pressure)
+            verdict = SHUTDOWN_REJECTION if self._shutdown else pressure_rejection(record, self._node.pressure)
         if verdict is not None:
-            self._end(record, verdict)
-        elif not record.static and is_unchecked(pod, bound_here=self._runtime.does_io):
+            self._fail_pod(record, verdict)
+        elif not record.static and needs_fit_check(pod, bound_here=self._runtime.does_io):
             self._unchecked.append(record)
         record.observed.stop_by = self._stop_by
         self._records[record.uid] = record
         if "containerStatuses" in pod.status:
-            self._note_resize(record, restored(pod))
+            self._set_resize(record, restore_resize(pod))
         return record
 
-    def _note_resize(self, record: Record, resize: Resize | None) -> None:
+    def _set_resize(self, record: PodState, resize: ResizeState | None) -> None:
         record.observed.resize = resize
         self._resizing = self._resizing or resize is not None
 
-    async def _drive_resized(self, records: list[Record]) -> None:
+    async def _sync_with_resizes(self, records: list[PodState]) -> None:
         """Drive these pods, and those whose resize the node grants now."""
-        settled = await self._pod_workers().resizer.settle(self._records)
+        settled = await self._get_pod_services().resizer.decide_pending(self._records)
         self._resizing = any(record.observed.resize is not None for record in self._records.values())
-        await self._drive_all(list({record.uid: record for record in (*records, *settled)}.values()))
+        await self._sync_pods(list({record.uid: record for record in (*records, *settled)}.values()))
 
-    def _end(self, record: Record, verdict: Verdict) -> None:
+    def _fail_pod(self, record: PodState, verdict: TerminationVerdict) -> None:
         record.observed.verdict = verdict
-        Reporter(self._recorder, normal=False).warning(record, verdict.reason, verdict.message)
+        PodEventReporter(self._recorder, normal=False).warning(record, verdict.reason, verdict.message)
 
     async def _stop_pods(self, seconds: float) -> list[str]:
-        moment = self._now() + seconds
-        if self._stop_by is None or moment < self._stop_by - HURRY_SECONDS:
-            self._stop_by = moment
+        deadline = self._wall_time() + seconds
+        if self._stop_by is None or deadline < self._stop_by - DEADLINE_TOLERANCE_SECONDS:
+            self._stop_by = deadline
             for record in self._records.values():
                 record.observed.stop_by = self._stop_by
-            await self._drive_all(list(self._records.values()))
+            await self._sync_pods(list(self._records.values()))
         if self._runtime.problem:
             return []
-        return [record.title for record in self._records.values() if record.observed.alive()]
+        return [record.title for record in self._records.values() if record.observed.has_running_container()]
 
-    async def _shut_down(self) -> list[str]:
+    async def _advance_shutdown(self) -> list[str]:
         if self._shutdown is None:
-            self._shutdown = Shutdown(self._config.settings.shutdown)
+            self._shutdown = NodeShutdown(self._config.settings.shutdown)
             self._node.shutting_down = True
-            self._reporting = self.context.task(self._node.report(), "shutdown report")
-        records, now = self._records.values(), self._now()
+            self._reporting = self.context.task(self._node.report_status(), "shutdown report")
+        records, now = self._records.values(), self._wall_time()
         ending = self._shutdown.advance(records, now)
         for record, verdict in ending:
             record.observed.verdict = verdict
-        await self._drive_all([record for record, _ in ending])
-        unreported = set() if self._static is None else self._static.mirrors.unreported()
-        left = self._shutdown.waiting(records, now, unreported=unreported)
-        return left if left or self._reporting.done() or self._shutdown.is_over(now) else [f"node/{self._config.name}"]
+        await self._sync_pods([record for record, _ in ending])
+        unreported = set() if self._static is None else self._static.mirrors.unreported_uids()
+        remaining = self._shutdown.pending_pods(records, now, unreported=unreported)
+        return (
+            remaining
+            if remaining or self._reporting.done() or self._shutdown.is_over(now)
+            else [f"node/{self._config.name}"]
+        )
 
-    async def _probe(self, due: list[Record]) -> None:
+    async def _run_due_probes(self, due: list[PodState]) -> None:
         """Run the due probes. Only pods that are not healthy and stable need a new plan."""
-        driven = []
-        workers = self._pod_workers()
+        to_sync = []
+        services = self._get_pod_services()
         for record in due:
-            if await workers.driver.probe(record):
-                workers.wakes.note(record)
+            if await services.pod_worker.run_due_probes(record):
+                services.wakes.schedule(record)
             else:
-                driven.append(record)
-        if driven:
-            await self._drive_all(driven)
+                to_sync.append(record)
+        if to_sync:
+            await self._sync_pods(to_sync)
 
-    async def _drive_all(self, records: list[Record]) -> None:
+    async def _sync_pods(self, records: list[PodState]) -> None:
         if not records:
             return
-        workers = self._pod_workers()
+        services = self._get_pod_services()
         if self._unchecked:
             new, self._unchecked = self._unchecked, []
-            for record, misfit in await workers.placement.check(new, self._records):
-                self._end(record, misfit)
+            for record, verdict in await services.placement.find_rejections(new, self._records):
+                self._fail_pod(record, verdict)
         for record in records:
             if not self._runtime.does_io:
-                await workers.driver.drive(record)
-                workers.wakes.note(record)
-            elif record.working:
-                record.again = True
+                await services.pod_worker.sync_pod(record)
+                services.wakes.schedule(record)
+            elif record.syncing:
+                record.needs_resync = True
             else:
-                record.working = True
-                self.context.task(self._drive(record, workers), f"pod {record.title}")
-        workers.writer.flush_soon()
+                record.syncing = True
+                self.context.task(self._sync_until_settled(record, services), f"pod {record.title}")
+        services.writer.flush_soon()
 
-    async def _drive(self, record: Record, workers: PodWorkers) -> None:
+    async def _sync_until_settled(self, record: PodState, services: PodServices) -> None:
         try:
-            await workers.driver.drive(record)
-            while record.again and not record.finished:
-                await workers.driver.drive(record)
+            await services.pod_worker.sync_pod(record)
+            while record.needs_resync and not record.finished:
+                await services.pod_worker.sync_pod(record)
         finally:
-            record.working = False
-        workers.wakes.note(record)
-        workers.writer.flush_soon()
+            record.syncing = False
+        services.wakes.schedule(record)
+        services.writer.flush_soon()
 
-    def _forget(self, record: Record) -> None:
+    def _forget_pod(self, record: PodState) -> None:
         if self._records.get(record.uid) is record:
             del self._records[record.uid]
 
-    def _describe(self) -> KubeletStatus:
-        driving = sum(record.working for record in self._records.values())
+    def _build_status(self) -> KubeletStatus:
+        driving = sum(record.syncing for record in self._records.values())
         return KubeletStatus(self._config.name, len(self._records), driving, bool(self._node.uid))

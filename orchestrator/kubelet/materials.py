@@ -10,52 +10,52 @@ from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.node_usage import VolumeUsage
 from orchestrator.kubelet.devices.plugins import DevicePlugins
 from orchestrator.kubelet.pod import Container, Pod, is_sidecar
-from orchestrator.kubelet.record import Record
-from orchestrator.kubelet.runtime.runtime import ContainerConfig, FindLogins, Role, Sandbox, SandboxConfig
+from orchestrator.kubelet.record import PodState
+from orchestrator.kubelet.runtime.runtime import ContainerConfig, ContainerRole, FindLogins, Sandbox, SandboxConfig
 
 MAX_QUANTITIES = 1024
 """The number of parsed memory limits to cache. Most containers use one of a few values."""
 
 
-class Materials(Protocol):
+class VolumeManager(Protocol):
     """Provides a pod's volumes and the configuration of its sandbox and containers.
 
     Methods raise ``RuntimeFailure`` (FailedMount, CreateContainerConfigError) if something is missing.
     """
 
-    def expire(self) -> None:
+    def expire_cache(self) -> None:
         """Forget cached objects: a new pod must see every change from before its creation."""
 
-    async def prepare(self, pod: Pod, obj: Object) -> None:
+    async def prepare_volumes(self, pod: Pod, obj: Object) -> None:
         """Create or update the pod's volumes. May be called again."""
 
-    async def sandbox(self, pod: Pod, obj: Object, *, attempt: int) -> SandboxConfig: ...
+    async def build_sandbox_config(self, pod: Pod, obj: Object, *, attempt: int) -> SandboxConfig: ...
 
-    async def container(
+    async def build_container_config(
         self, pod: Pod, obj: Object, name: str, *, attempt: int, image_id: str, sandbox: Sandbox | None
     ) -> ContainerConfig: ...
 
-    async def forget(self, pod_uid: str) -> None:
+    async def remove_volumes(self, pod_uid: str) -> None:
         """Remove the pod's volumes."""
 
-    def logins(self, record: Record) -> FindLogins | None:
+    def login_finder(self, record: PodState) -> FindLogins | None:
         """Finds the credentials for the images of a pod; None if images are not pulled."""
 
-    async def overfull(self, pod: Pod, obj: Object) -> str:
+    async def check_volume_limits(self, pod: Pod, obj: Object) -> str:
         """Why the pod must be evicted because of its volumes; empty if it may stay."""
 
     def needs_object(self, pod: Pod) -> bool:
         """Whether the methods need the complete object as ``obj``. Otherwise it is empty."""
 
     refreshes: bool
-    """Whether ``prepare`` must be called regularly to update the files of volumes."""
+    """Whether ``prepare_volumes`` must be called regularly to update the files of volumes."""
 
 
 @runtime_checkable
-class Claims(Protocol):
-    """The extra methods of a ``Materials`` whose volumes are real directories on this machine."""
+class LocalVolumeManager(Protocol):
+    """The extra methods of a ``VolumeManager`` whose volumes are real directories on this machine."""
 
-    async def claims(self, record: Record) -> list[VolumeUsage]:
+    async def claim_usages(self, record: PodState) -> list[VolumeUsage]:
         """The usage of the pod's mounted PersistentVolumeClaims."""
 
     async def local_bytes(self, pod_uid: str) -> int:
@@ -68,8 +68,8 @@ class Claims(Protocol):
 
 
 @runtime_checkable
-class Devices(Protocol):
-    """The extra methods of a ``Materials`` that gives devices of this machine to containers."""
+class DeviceProvider(Protocol):
+    """The extra methods of a ``VolumeManager`` that gives devices of this machine to containers."""
 
     devices: DevicePlugins | None
 
@@ -77,13 +77,13 @@ class Devices(Protocol):
         """Unmount the pod's volumes and free its devices, after its containers have ended."""
 
 
-def role_of(pod: Pod, container: Container) -> Role:
+def container_role(pod: Pod, container: Container) -> ContainerRole:
     if container not in pod.init_containers():
-        return Role.MAIN
-    return Role.SIDECAR if is_sidecar(container) else Role.INIT
+        return ContainerRole.MAIN
+    return ContainerRole.SIDECAR if is_sidecar(container) else ContainerRole.INIT
 
 
-class BareMaterials:
+class MinimalVolumeManager:
     """Provides names, images, commands and literal variables, without reading other objects."""
 
     __slots__ = ()
@@ -93,19 +93,19 @@ class BareMaterials:
     def needs_object(self, pod: Pod) -> bool:
         return False
 
-    def expire(self) -> None:
+    def expire_cache(self) -> None:
         return None
 
-    async def prepare(self, pod: Pod, obj: Object) -> None:
+    async def prepare_volumes(self, pod: Pod, obj: Object) -> None:
         return None
 
-    async def sandbox(self, pod: Pod, obj: Object, *, attempt: int) -> SandboxConfig:
+    async def build_sandbox_config(self, pod: Pod, obj: Object, *, attempt: int) -> SandboxConfig:
         meta = pod.metadata
         return SandboxConfig(
             meta.uid, meta.namespace, meta.name, attempt, meta.labels or {}, host_network=pod.spec.host_network
         )
 
-    async def container(
+    async def build_container_config(
         self, pod: Pod, obj: Object, name: str, *, attempt: int, image_id: str, sandbox: Sandbox | None
     ) -> ContainerConfig:
         container = pod.container(name)
@@ -119,25 +119,25 @@ class BareMaterials:
             args=tuple(container.args or ()),
             env=tuple((variable.name, variable.value) for variable in container.env or ()),
             memory_bytes=_memory_limit(container),
-            role=role_of(pod, container),
+            role=container_role(pod, container),
             termination_message_policy=container.termination_message_policy,
         )
 
-    def logins(self, record: Record) -> FindLogins | None:
+    def login_finder(self, record: PodState) -> FindLogins | None:
         return None
 
-    async def overfull(self, pod: Pod, obj: Object) -> str:
+    async def check_volume_limits(self, pod: Pod, obj: Object) -> str:
         return ""
 
-    async def forget(self, pod_uid: str) -> None:
+    async def remove_volumes(self, pod_uid: str) -> None:
         return None
 
 
 def _memory_limit(container: Container) -> int:
     limits = container.resources.limits if container.resources is not None else None
-    return _whole(str(limits["memory"])) if limits and "memory" in limits else 0
+    return _parse_quantity_value(str(limits["memory"])) if limits and "memory" in limits else 0
 
 
 @lru_cache(MAX_QUANTITIES)
-def _whole(quantity: str) -> int:
+def _parse_quantity_value(quantity: str) -> int:
     return int(Quantity.parse(quantity).value())

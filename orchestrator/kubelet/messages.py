@@ -16,7 +16,7 @@ class Heartbeat(Tell, wire_name="orchestrator.kubelet.messages.Heartbeat"):
     """Renew the lease. Every ``STATUS_HEARTBEATS``th one also writes the node's status."""
 
 
-class Beaten(Tell, wire_name="orchestrator.kubelet.messages.Beaten"):
+class HeartbeatFinished(Tell, wire_name="orchestrator.kubelet.messages.Beaten"):
     """A heartbeat that ran in a task has ended. ``regained``: the API server answers again after an outage."""
 
     regained: bool
@@ -78,6 +78,6 @@ class Describe(Ask[KubeletStatus], wire_name="orchestrator.kubelet.messages.Desc
 KubeletRequest = NodeRequest | StopPods | ShutDown | Describe
 """The requests that other components send to a kubelet."""
 KubeletSignal = (
-    Register | Heartbeat | Beaten | CheckWatch | FindOrphans | Refresh | ManifestsChanged | PodChanged | Wake
+    Register | Heartbeat | HeartbeatFinished | CheckWatch | FindOrphans | Refresh | ManifestsChanged | PodChanged | Wake
 )
 """The messages of a kubelet's own timers, tasks and runtime."""

@@ -6,7 +6,7 @@ import os
 import re
 from pathlib import Path
 
-MOUNTS = Path("/proc/self/mountinfo")
+MOUNTINFO_PATH = Path("/proc/self/mountinfo")
 ESCAPE = re.compile(r"\\([0-7]{3})")
 """How the kernel writes spaces, tabs, line ends and backslashes in a path. All other bytes stand for themselves."""
 
@@ -14,33 +14,33 @@ ESCAPE = re.compile(r"\\([0-7]{3})")
 def read_mounts() -> str:
     """The text of the mountinfo file; empty on systems without one. Blocking."""
     try:
-        return os.fsdecode(MOUNTS.read_bytes())
+        return os.fsdecode(MOUNTINFO_PATH.read_bytes())
     except FileNotFoundError:
         return ""
 
 
-def mounted_below(root: Path, mounts: str) -> list[str]:
+def mount_points_below(root: Path, mounts: str) -> list[str]:
     """The mount points at and below ``root``, the innermost first."""
     prefix = os.path.join(root, "")
-    return sorted((point for point, _ in _entries(mounts) if f"{point}/".startswith(prefix)), reverse=True)
+    return sorted((point for point, _ in _parse_mounts(mounts) if f"{point}/".startswith(prefix)), reverse=True)
 
 
 def is_shared(path: Path, mounts: str) -> bool:
     """Whether the mount that has ``path`` is shared."""
-    found, shared = "/", False
-    for point, rest in _entries(mounts):
-        if path.is_relative_to(point) and len(point) >= len(found):
-            found, shared = point, " shared:" in rest.partition(" - ")[0]
+    best_match, shared = "/", False
+    for point, rest in _parse_mounts(mounts):
+        if path.is_relative_to(point) and len(point) >= len(best_match):
+            best_match, shared = point, " shared:" in rest.partition(" - ")[0]
     return shared
 
 
 def is_mounted(path: Path) -> bool:
     """Whether something is mounted at ``path``. Blocking."""
     wanted = str(path)
-    return any(point == wanted for point, _ in _entries(read_mounts()))
+    return any(point == wanted for point, _ in _parse_mounts(read_mounts()))
 
 
-def _entries(mounts: str) -> list[tuple[str, str]]:
+def _parse_mounts(mounts: str) -> list[tuple[str, str]]:
     """Each mount point, with the fields that follow it."""
     lines = (line.split(" ", 5) for line in mounts.split("\n") if line)
     return [(ESCAPE.sub(lambda code: chr(int(code[1], 8)), fields[4]), fields[5]) for fields in lines]

@@ -8,10 +8,16 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339, rfc3339_micro
-from orchestrator.kubelet.downward import Place
+from orchestrator.kubelet.downward import PodPlacement
 from orchestrator.kubelet.pod import Pod
-from orchestrator.kubelet.runtime.runtime import Machine, Sandbox
-from orchestrator.kubelet.settings import DISK_AVAILABLE, EVICTION_HARD, MEMORY_AVAILABLE, USUAL, NodeSettings
+from orchestrator.kubelet.runtime.runtime import MachineInfo, Sandbox
+from orchestrator.kubelet.settings import (
+    DEFAULT_SETTINGS,
+    DISK_AVAILABLE,
+    EVICTION_HARD,
+    MEMORY_AVAILABLE,
+    NodeSettings,
+)
 
 KUBELET_PORT = 10250
 KUBELET_VERSION = "v1.37.0+podium"
@@ -39,7 +45,7 @@ class NodeConfig(msgspec.Struct, frozen=True):
     labels: dict[str, str] = {}
     annotations: dict[str, str] = {}
     taints: tuple[Object, ...] = ()
-    settings: NodeSettings = USUAL
+    settings: NodeSettings = DEFAULT_SETTINGS
     capacity: dict[str, str] = {}
     """The capacity of each extended resource, by name."""
     usable: dict[str, str] = {}
@@ -65,9 +71,9 @@ class NodeConfig(msgspec.Struct, frozen=True):
     """The number of heartbeat slots that the cluster uses, counted from slot 0."""
 
 
-def capacity(config: NodeConfig, machine: Machine) -> dict[str, str]:
+def node_capacity(config: NodeConfig, machine: MachineInfo) -> dict[str, str]:
     return {
-        "cpu": _millis(config.settings.cpu_millis or machine.cpu_millis),
+        "cpu": _format_cpu(config.settings.cpu_millis or machine.cpu_millis),
         "memory": f"{(config.settings.memory_bytes or machine.memory_bytes) // 1024}Ki",
         "ephemeral-storage": f"{machine.storage_bytes // 1024}Ki",
         "hugepages-1Gi": "0",
@@ -77,42 +83,44 @@ def capacity(config: NodeConfig, machine: Machine) -> dict[str, str]:
     }
 
 
-def allocatable(config: NodeConfig, machine: Machine) -> dict[str, str]:
-    cpu, memory, disk = _for_pods(config.settings, machine)
+def node_allocatable(config: NodeConfig, machine: MachineInfo) -> dict[str, str]:
+    cpu, memory, disk = _allocatable_amounts(config.settings, machine)
     return {
-        **capacity(config, machine),
-        "cpu": _millis(cpu),
+        **node_capacity(config, machine),
+        "cpu": _format_cpu(cpu),
         "memory": f"{memory // 1024}Ki",
         "ephemeral-storage": str(disk),
         **config.usable,
     }
 
 
-def place_of(config: NodeConfig, machine: Machine, pod: Pod, sandbox: Sandbox | None = None) -> Place:
+def pod_placement(config: NodeConfig, machine: MachineInfo, pod: Pod, sandbox: Sandbox | None = None) -> PodPlacement:
     """The downward API's values for a pod: the node's name, addresses and allocatable amounts, and the pod's IPs."""
     pod_ip, ipv6 = ("", "") if sandbox is None else (sandbox.ip, sandbox.ipv6)
     if pod.spec.host_network:
         pod_ip, ipv6 = config.address, config.ipv6
-    return Place(config.name, config.address, pod_ip, *_for_pods(config.settings, machine), config.ipv6, ipv6)
+    return PodPlacement(
+        config.name, config.address, pod_ip, *_allocatable_amounts(config.settings, machine), config.ipv6, ipv6
+    )
 
 
-def _for_pods(settings: NodeSettings, machine: Machine) -> tuple[int, int, int]:
+def _allocatable_amounts(settings: NodeSettings, machine: MachineInfo) -> tuple[int, int, int]:
     """The allocatable CPU, memory and disk space: capacity minus reservations and eviction thresholds.
 
     With the default disk threshold, a tenth of the disk is subtracted.
     """
     cpu, memory = settings.cpu_millis or machine.cpu_millis, settings.memory_bytes or machine.memory_bytes
-    memory -= settings.reserved_memory_bytes + settings.eviction_hard[MEMORY_AVAILABLE].of(memory)
+    memory -= settings.reserved_memory_bytes + settings.eviction_hard[MEMORY_AVAILABLE].amount_for(memory)
     disk, free = machine.storage_bytes, settings.eviction_hard[DISK_AVAILABLE]
-    disk = disk * 9 // 10 if free is EVICTION_HARD[DISK_AVAILABLE] else disk - free.of(disk)
+    disk = disk * 9 // 10 if free is EVICTION_HARD[DISK_AVAILABLE] else disk - free.amount_for(disk)
     return max(cpu - settings.reserved_cpu_millis, 0), max(memory, 0), max(disk - settings.reserved_storage_bytes, 0)
 
 
-def _millis(millis: int) -> str:
+def _format_cpu(millis: int) -> str:
     return f"{millis}m" if millis % 1000 else str(millis // 1000)
 
 
-def labels(config: NodeConfig, machine: Machine) -> dict[str, str]:
+def node_labels(config: NodeConfig, machine: MachineInfo) -> dict[str, str]:
     return {
         "beta.kubernetes.io/arch": machine.architecture,
         "beta.kubernetes.io/os": machine.operating_system,
@@ -124,16 +132,16 @@ def labels(config: NodeConfig, machine: Machine) -> dict[str, str]:
     }
 
 
-def merged_taints(*groups: Collection[Object]) -> list[Object]:
-    """Of taints with the same key and effect, the last one counts."""
-    return list({(one["key"], one["effect"]): one for group in groups for one in group}.values())
+def merge_taints(*groups: Collection[Object]) -> list[Object]:
+    """Merge groups of taints. Of taints with the same key and effect, the last one counts."""
+    return list({(taint["key"], taint["effect"]): taint for group in groups for taint in group}.values())
 
 
-def node_object(config: NodeConfig, machine: Machine, now: float) -> Object:
+def build_node(config: NodeConfig, machine: MachineInfo, now: float) -> Object:
     """The Node object for the registration."""
     spec: Object = {}
     if config.taints or config.settings.taints:
-        spec["taints"] = merged_taints(config.settings.taints, config.taints)
+        spec["taints"] = merge_taints(config.settings.taints, config.taints)
     if config.pod_cidr:
         spec["podCIDRs"] = config.pod_cidr.split(",")
         spec["podCIDR"] = spec["podCIDRs"][0]
@@ -144,7 +152,7 @@ def node_object(config: NodeConfig, machine: Machine, now: float) -> Object:
         "kind": "Node",
         "metadata": {
             "name": config.name,
-            "labels": labels(config, machine),
+            "labels": node_labels(config, machine),
             "annotations": {"volumes.kubernetes.io/controller-managed-attach-detach": "true", **config.annotations},
         },
         "spec": spec,
@@ -154,22 +162,23 @@ def node_object(config: NodeConfig, machine: Machine, now: float) -> Object:
 
 def node_status(
     config: NodeConfig,
-    machine: Machine,
+    machine: MachineInfo,
     before: Object | None,
     now: float,
-    problem: str = "",
+    not_ready_reason: str = "",
     pressure: Collection[str] = (),
 ) -> Object:
     """The node's status. Transition times and extended resources are kept from ``before``, the current status.
 
-    ``problem`` is why the node is not ready; "" if it is. ``pressure`` names the pressure conditions that are true.
+    ``not_ready_reason`` is why the node is not ready; "" if it is. ``pressure`` names the pressure conditions that are
+    true.
     """
     before = before or {}
     extended = {name: amount for name, amount in (before.get("capacity") or {}).items() if "/" in name}
     status: Object = {
-        "capacity": {**extended, **capacity(config, machine)},
-        "allocatable": {**extended, **allocatable(config, machine)},
-        "conditions": _conditions(before.get("conditions") or [], now, problem, pressure),
+        "capacity": {**extended, **node_capacity(config, machine)},
+        "allocatable": {**extended, **node_allocatable(config, machine)},
+        "conditions": _node_conditions(before.get("conditions") or [], now, not_ready_reason, pressure),
         "addresses": [
             {"type": "InternalIP", "address": config.address},
             *([{"type": "InternalIP", "address": config.ipv6}] if config.ipv6 else ()),
@@ -189,23 +198,23 @@ def node_status(
             "systemUUID": machine.machine_id,
         },
     }
-    return _described(before, status) if config.adopted else status
+    return _keep_adopted_fields(before, status) if config.adopted else status
 
 
-def _described(before: Object, status: Object) -> Object:
-    """``status`` with the capacity, addresses and ``nodeInfo`` that the Node's creator set in ``before``."""
+def _keep_adopted_fields(before: Object, status: Object) -> Object:
+    """Return ``status`` with the capacity, addresses and ``nodeInfo`` that the Node's creator set in ``before``."""
     size, usable = before.get("capacity") or {}, before.get("allocatable") or {}
-    told = {name: value for name, value in (before.get("nodeInfo") or {}).items() if value}
+    node_info = {name: value for name, value in (before.get("nodeInfo") or {}).items() if value}
     return {
         **status,
         "capacity": {**status["capacity"], **usable, **size},
         "allocatable": {**status["allocatable"], **size, **usable},
         "addresses": before.get("addresses") or status["addresses"],
-        "nodeInfo": {**status["nodeInfo"], **told},
+        "nodeInfo": {**status["nodeInfo"], **node_info},
     }
 
 
-CONDITIONS = (
+HEALTHY_CONDITIONS = (
     ("MemoryPressure", "False", "KubeletHasSufficientMemory", "kubelet has sufficient memory available"),
     ("DiskPressure", "False", "KubeletHasNoDiskPressure", "kubelet has no disk pressure"),
     ("PIDPressure", "False", "KubeletHasSufficientPID", "kubelet has sufficient PID available"),
@@ -213,38 +222,40 @@ CONDITIONS = (
 )
 
 
-PRESSURE = {
+PRESSURE_CONDITIONS = {
     "MemoryPressure": ("True", "KubeletHasInsufficientMemory", "kubelet has insufficient memory available"),
     "DiskPressure": ("True", "KubeletHasDiskPressure", "kubelet has disk pressure"),
     "PIDPressure": ("True", "KubeletHasInsufficientPID", "kubelet has insufficient PID available"),
 }
 
 
-def _conditions(before: list[Object], now: float, problem: str, pressure: Collection[str]) -> list[Object]:
-    held = {one["type"]: one for one in before}
-    moment = rfc3339(now)
-    found = []
-    for kind, status, reason, message in CONDITIONS:
-        if problem and kind == "Ready":
-            status, reason, message = "False", "KubeletNotReady", problem
+def _node_conditions(
+    before: list[Object], now: float, not_ready_reason: str, pressure: Collection[str]
+) -> list[Object]:
+    existing = {condition["type"]: condition for condition in before}
+    timestamp = rfc3339(now)
+    conditions = []
+    for kind, status, reason, message in HEALTHY_CONDITIONS:
+        if not_ready_reason and kind == "Ready":
+            status, reason, message = "False", "KubeletNotReady", not_ready_reason
         if kind in pressure:
-            status, reason, message = PRESSURE[kind]
-        old = held.pop(kind, None)
-        since = (old.get("lastTransitionTime") if old and old.get("status") == status else None) or moment
-        found.append(
+            status, reason, message = PRESSURE_CONDITIONS[kind]
+        old = existing.pop(kind, None)
+        since = (old.get("lastTransitionTime") if old and old.get("status") == status else None) or timestamp
+        conditions.append(
             {
                 "type": kind,
                 "status": status,
-                "lastHeartbeatTime": moment,
+                "lastHeartbeatTime": timestamp,
                 "lastTransitionTime": since,
                 "reason": reason,
                 "message": message,
             }
         )
-    return [*found, *held.values()]
+    return [*conditions, *existing.values()]
 
 
-def lease_object(name: str, node_uid: str, now: float) -> Object:
+def build_lease(name: str, node_uid: str, now: float) -> Object:
     """The node's Lease. The Node owns it, so both are deleted together."""
     owner = {"apiVersion": "v1", "kind": "Node", "name": name, "uid": node_uid}
     return {
@@ -255,7 +266,7 @@ def lease_object(name: str, node_uid: str, now: float) -> Object:
     }
 
 
-def renewal(now: float) -> Object:
+def lease_renewal_patch(now: float) -> Object:
     """The merge patch for one heartbeat."""
     return {"spec": {"renewTime": rfc3339_micro(now)}}
 

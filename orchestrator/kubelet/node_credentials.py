@@ -9,19 +9,19 @@ from pathlib import Path
 from typing import Any
 
 from actors.log import Log
-from orchestrator.kubelet.credentials import HUB, matching, read_logins, registry_of
+from orchestrator.kubelet.credentials import HUB, logins_for_image, read_logins, registry_of
 from orchestrator.kubelet.runtime.runtime import Login
 
 HELPER_SECONDS = 30.0
 HUB_KEY = "https://index.docker.io/v1/"
 """The name of Docker Hub in credential stores."""
-TOKEN = "<token>"
+TOKEN_USERNAME = "<token>"
 """A helper's user name for an identity token."""
 
 log = Log(name="orchestrator.kubelet")
 
 
-def config_file() -> Path:
+def docker_config_path() -> Path:
     folder = os.environ.get("DOCKER_CONFIG")
     return (Path(folder) if folder else Path.home() / ".docker") / "config.json"
 
@@ -32,19 +32,19 @@ async def node_logins(image: str, file: Path) -> list[Login]:
         if not await asyncio.to_thread(file.exists):
             return []
         config = json.loads(await asyncio.to_thread(file.read_bytes))
-        found = matching(image, read_logins(config.get("auths")))
+        logins = logins_for_image(image, read_logins(config.get("auths")))
         registry = registry_of(image)
         key = HUB_KEY if registry == HUB else registry
         helper = (config.get("credHelpers") or {}).get(key) or config.get("credsStore")
         if helper:
-            found = [*await _ask(str(helper), key), *found]
+            logins = [*await _query_credential_helper(str(helper), key), *logins]
     except (OSError, ValueError, AttributeError) as failure:
         log.warning("the node's registry credentials are unusable", file=str(file), reason=str(failure))
         return []
-    return found
+    return logins
 
 
-async def _ask(helper: str, registry: str) -> list[Login]:
+async def _query_credential_helper(helper: str, registry: str) -> list[Login]:
     """Ask a credential helper. Raises ``OSError`` if there is no such program, ``ValueError`` for its reply."""
     pipe = asyncio.subprocess.PIPE
     program = await asyncio.create_subprocess_exec(
@@ -58,6 +58,6 @@ async def _ask(helper: str, registry: str) -> list[Login]:
             program.kill()
     if program.returncode:
         return []  # The helper has no credentials for this registry.
-    answer: dict[str, Any] = json.loads(output)
-    username, secret = str(answer["Username"]), str(answer["Secret"])
-    return [Login("", "", secret) if username == TOKEN else Login(username, secret)]
+    reply: dict[str, Any] = json.loads(output)
+    username, secret = str(reply["Username"]), str(reply["Secret"])
+    return [Login("", "", secret) if username == TOKEN_USERNAME else Login(username, secret)]

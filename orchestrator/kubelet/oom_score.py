@@ -11,40 +11,43 @@ import msgspec
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.kubelet.pod import Container, Pod, Resources, is_sidecar
 from orchestrator.kubelet.qos import qos_class
-from orchestrator.kubelet.resize import requested, sizes
+from orchestrator.kubelet.resize import pod_requests, spec_resources
 
-PROTECTED = 0
-FIRST = 1000
+GUARANTEED_SCORE = 0
+BEST_EFFORT_SCORE = 1000
 """The score of best-effort pods."""
-LEAST = 3
+MIN_BURSTABLE_SCORE = 3
 """The lowest score of burstable pods."""
 
 
 def oom_score(pod: Pod, container: Container, capacity_bytes: int) -> int:
     """The ``oom_score_adj`` of a container. The more memory a burstable one requests, the lower it is."""
-    quality = qos_class(pod)
-    if quality == "Guaranteed":
-        return PROTECTED
-    if quality == "BestEffort":
-        return FIRST
-    memory = _requested(container.resources)
+    qos = qos_class(pod)
+    if qos == "Guaranteed":
+        return GUARANTEED_SCORE
+    if qos == "BestEffort":
+        return BEST_EFFORT_SCORE
+    memory = _requested_memory(container.resources)
     if is_sidecar(container):
         # A sidecar is not killed before the containers that need it.
-        memory = max(memory, min(_requested(one.resources) for one in pod.spec.containers))
-    memory += _share(pod)
-    return min(max(FIRST - FIRST * memory // capacity_bytes, LEAST), FIRST - 1)
+        memory = max(memory, min(_requested_memory(main_container.resources) for main_container in pod.spec.containers))
+    memory += _pod_level_memory_share(pod)
+    return min(
+        max(BEST_EFFORT_SCORE - BEST_EFFORT_SCORE * memory // capacity_bytes, MIN_BURSTABLE_SCORE),
+        BEST_EFFORT_SCORE - 1,
+    )
 
 
-def _share(pod: Pod) -> int:
+def _pod_level_memory_share(pod: Pod) -> int:
     """Each container's equal share of the pod-level memory request that exceeds the sum of the containers' requests."""
-    whole = _requested(pod.spec.resources)
-    if not whole:
+    pod_request = _requested_memory(pod.spec.resources)
+    if not pod_request:
         return 0
-    alone = msgspec.structs.replace(pod.spec, resources=None, overhead=None)
-    summed = requested(alone, sizes(alone))["memory"]
-    return max(whole - summed, 0) // (len(pod.spec.containers) + len(pod.init_containers()))
+    containers_only = msgspec.structs.replace(pod.spec, resources=None, overhead=None)
+    summed = pod_requests(containers_only, spec_resources(containers_only))["memory"]
+    return max(pod_request - summed, 0) // (len(pod.spec.containers) + len(pod.init_containers()))
 
 
-def _requested(resources: Resources | None) -> int:
+def _requested_memory(resources: Resources | None) -> int:
     requests = (resources.requests if resources is not None else None) or {}
     return int(Quantity.parse(str(requests.get("memory", 0))).milli()) // 1000

@@ -22,11 +22,11 @@ CONFIG_HASH, CONFIG_MIRROR, CONFIG_SEEN, CONFIG_SOURCE = (
 """The annotations of static pods. Only mirror pods have ``CONFIG_MIRROR``."""
 
 
-class View(msgspec.Struct, frozen=True, rename="camel", gc=False):
+class SpecStruct(msgspec.Struct, frozen=True, rename="camel", gc=False):
     """The base class of the structs in this module: field names are in camel case, and unknown fields are skipped."""
 
 
-class HttpGet(View, frozen=True):
+class HttpGet(SpecStruct, frozen=True):
     port: int | str = 0
     path: str = "/"
     host: str = ""
@@ -34,31 +34,31 @@ class HttpGet(View, frozen=True):
     http_headers: list[dict[str, str]] = []
 
 
-class TcpSocket(View, frozen=True):
+class TcpSocket(SpecStruct, frozen=True):
     port: int | str = 0
     host: str = ""
 
 
-class Exec(View, frozen=True):
+class ExecAction(SpecStruct, frozen=True):
     command: list[str] = []
 
 
-class Grpc(View, frozen=True):
+class GrpcAction(SpecStruct, frozen=True):
     port: int = 0
     service: str = ""
 
 
-class Sleep(View, frozen=True):
+class SleepAction(SpecStruct, frozen=True):
     seconds: int = 0
 
 
-class Probe(View, frozen=True):
+class Probe(SpecStruct, frozen=True):
     """One probe. The defaults are those of the API."""
 
-    exec: Exec | None = None
+    exec: ExecAction | None = None
     http_get: HttpGet | None = None
     tcp_socket: TcpSocket | None = None
-    grpc: Grpc | None = None
+    grpc: GrpcAction | None = None
     initial_delay_seconds: int = 0
     timeout_seconds: int = 1
     period_seconds: int = 10
@@ -67,21 +67,21 @@ class Probe(View, frozen=True):
     termination_grace_period_seconds: int | None = None
 
 
-class Hook(View, frozen=True):
+class LifecycleHandler(SpecStruct, frozen=True):
     """A lifecycle handler. Exactly one field is set."""
 
-    exec: Exec | None = None
+    exec: ExecAction | None = None
     http_get: HttpGet | None = None
-    sleep: Sleep | None = None
+    sleep: SleepAction | None = None
 
 
-class Lifecycle(View, frozen=True):
-    post_start: Hook | None = None
-    pre_stop: Hook | None = None
+class Lifecycle(SpecStruct, frozen=True):
+    post_start: LifecycleHandler | None = None
+    pre_stop: LifecycleHandler | None = None
     stop_signal: str | None = None
 
 
-class Port(View, frozen=True):
+class ContainerPort(SpecStruct, frozen=True):
     container_port: int = 0
     name: str = ""
     protocol: str = "TCP"
@@ -89,50 +89,50 @@ class Port(View, frozen=True):
     host_ip: str = msgspec.field(name="hostIP", default="")
 
 
-class Resources(View, frozen=True):
+class Resources(SpecStruct, frozen=True):
     requests: dict[str, Any] | None = None
     limits: dict[str, Any] | None = None
 
 
-class ResizePolicy(View, frozen=True):
+class ResizePolicy(SpecStruct, frozen=True):
     """Whether the container restarts when this resource changes."""
 
     resource_name: str = ""
     restart_policy: str = "NotRequired"
 
 
-class EnvVar(View, frozen=True):
-    """``value`` is empty if the variable has a ``valueFrom``."""
+class EnvVar(SpecStruct, frozen=True):
+    """An environment variable. ``value`` is empty if the variable has a ``valueFrom``."""
 
     name: str
     value: str = ""
     value_from: dict[str, Any] | None = None
 
 
-class Volume(View, frozen=True):
+class Volume(SpecStruct, frozen=True):
     """Only the name: the source of a volume is read from the complete object."""
 
     name: str
 
 
-class ExitCodes(View, frozen=True):
+class ExitCodes(SpecStruct, frozen=True):
     operator: str = "In"
     values: list[int] = []
 
 
-class RestartRule(View, frozen=True):
+class RestartRule(SpecStruct, frozen=True):
     """The action after an exit with one of the codes, or with any other code for the operator ``NotIn``."""
 
     action: str = "Restart"
     exit_codes: ExitCodes | None = None
 
 
-class Security(View, frozen=True):
+class SecurityContext(SpecStruct, frozen=True):
     run_as_user: int | None = None
     run_as_non_root: bool | None = None
 
 
-class Container(View, frozen=True):
+class Container(SpecStruct, frozen=True):
     name: str
     image: str = ""
     image_pull_policy: str = "IfNotPresent"
@@ -142,7 +142,7 @@ class Container(View, frozen=True):
     liveness_probe: Probe | None = None
     readiness_probe: Probe | None = None
     startup_probe: Probe | None = None
-    ports: list[Port] | None = None
+    ports: list[ContainerPort] | None = None
     resources: Resources | None = None
     resize_policy: list[ResizePolicy] | None = None
     command: list[str] | None = None
@@ -151,33 +151,33 @@ class Container(View, frozen=True):
     env_from: list[dict[str, Any]] | None = None
     termination_message_path: str = "/dev/termination-log"
     termination_message_policy: str = "File"
-    security_context: Security | None = None
+    security_context: SecurityContext | None = None
 
 
-class ReadinessGate(View, frozen=True):
+class ReadinessGate(SpecStruct, frozen=True):
     condition_type: str
 
 
-class DnsOption(View, frozen=True):
+class DnsOption(SpecStruct, frozen=True):
     name: str
     value: str = ""
 
 
-class DnsConfig(View, frozen=True):
+class DnsConfig(SpecStruct, frozen=True):
     nameservers: list[str] | None = None
     searches: list[str] | None = None
     options: list[DnsOption] | None = None
 
 
-class Sysctl(View, frozen=True):
+class Sysctl(SpecStruct, frozen=True):
     name: str
 
 
-class PodSecurity(Security, frozen=True):
+class PodSecurityContext(SecurityContext, frozen=True):
     sysctls: list[Sysctl] | None = None
 
 
-class Spec(View, frozen=True):
+class PodSpec(SpecStruct, frozen=True):
     containers: list[Container]
     init_containers: list[Container] | None = None
     ephemeral_containers: list[Container] | None = None
@@ -187,7 +187,7 @@ class Spec(View, frozen=True):
     active_deadline_seconds: int | None = None
     node_name: str = ""
     host_network: bool = False
-    security_context: PodSecurity | None = None
+    security_context: PodSecurityContext | None = None
     readiness_gates: list[ReadinessGate] | None = None
     hostname: str = ""
     subdomain: str = ""
@@ -203,7 +203,7 @@ class Spec(View, frozen=True):
     os: dict[str, str] | None = None
 
 
-class Metadata(View, frozen=True):
+class PodMetadata(SpecStruct, frozen=True):
     name: str
     uid: str = ""
     namespace: str = ""
@@ -215,24 +215,24 @@ class Metadata(View, frozen=True):
     finalizers: list[str] | None = None
 
 
-class _Uid(msgspec.Struct, frozen=True):
+class _UidOnly(msgspec.Struct, frozen=True):
     uid: str = ""
 
 
-class _Rest(msgspec.Struct, frozen=True, gc=False):
-    spec: Spec
+class _SpecOnly(msgspec.Struct, frozen=True, gc=False):
+    spec: PodSpec
 
 
-_metadata = msgspec.msgpack.Decoder(Metadata)
-_uid = msgspec.msgpack.Decoder(_Uid)
-_rest = msgspec.msgpack.Decoder(_Rest)
+_metadata_decoder = msgspec.msgpack.Decoder(PodMetadata)
+_uid_decoder = msgspec.msgpack.Decoder(_UidOnly)
+_spec_decoder = msgspec.msgpack.Decoder(_SpecOnly)
 
 
 class Pod(msgspec.Struct, frozen=True, gc=False):
     """A pod. ``status`` is the complete status at the API server."""
 
-    metadata: Metadata
-    spec: Spec
+    metadata: PodMetadata
+    spec: PodSpec
     status: Object = {}
 
     @property
@@ -260,21 +260,21 @@ class Pod(msgspec.Struct, frozen=True, gc=False):
         return [*self.init_containers(), *self.spec.containers, *self.ephemeral_containers()]
 
     def container(self, name: str) -> Container | None:
-        for one in self.spec.containers:
-            if one.name == name:
-                return one
-        beside = (*self.init_containers(), *self.ephemeral_containers())
-        return next((one for one in beside if one.name == name), None)
+        for candidate in self.spec.containers:
+            if candidate.name == name:
+                return candidate
+        others = (*self.init_containers(), *self.ephemeral_containers())
+        return next((candidate for candidate in others if candidate.name == name), None)
 
     def known_status(self, name: str) -> Object:
         """The last written status of a container that was created; empty if there is none."""
         if "containerStatuses" not in self.status:
             return {}
         for field in ("containerStatuses", "initContainerStatuses"):
-            for one in self.status.get(field) or ():
-                if one.get("name") == name and (one.get("containerID") or one.get("restartCount")):
-                    found: Object = one
-                    return found
+            for entry in self.status.get(field) or ():
+                if entry.get("name") == name and (entry.get("containerID") or entry.get("restartCount")):
+                    status: Object = entry
+                    return status
         return {}
 
     def grace_seconds(self) -> float:
@@ -295,23 +295,23 @@ def is_sidecar(container: Container) -> bool:
 
 def decode_uid(part: bytes) -> str:
     """Decode only the uid of encoded metadata."""
-    return _uid.decode(part).uid
+    return _uid_decoder.decode(part).uid
 
 
-def decode_metadata(part: bytes) -> Metadata:
-    return _metadata.decode(part)
+def decode_metadata(part: bytes) -> PodMetadata:
+    return _metadata_decoder.decode(part)
 
 
-def decode_spec(part: bytes) -> Spec:
+def decode_spec(part: bytes) -> PodSpec:
     """Decode the spec from an object's ``rest`` part."""
-    return _rest.decode(part).spec
+    return _spec_decoder.decode(part).spec
 
 
 def decode_pod(metadata: bytes, status: bytes, rest: bytes) -> Pod:
     """Decode a pod from its three encoded parts."""
-    return Pod(_metadata.decode(metadata), _spec(rest), decode_part(status))
+    return Pod(_metadata_decoder.decode(metadata), _decode_spec_cached(rest), decode_part(status))
 
 
 @lru_cache(MAX_SPECS)
-def _spec(rest: bytes) -> Spec:
-    return _rest.decode(rest).spec
+def _decode_spec_cached(rest: bytes) -> PodSpec:
+    return _spec_decoder.decode(rest).spec

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
-from orchestrator.client.node_usage import Disk
-from orchestrator.kubelet.observed import Verdict
+from orchestrator.client.node_usage import FilesystemStats
+from orchestrator.kubelet.observed import TerminationVerdict
 from orchestrator.kubelet.qos import qos_class
-from orchestrator.kubelet.record import Record
-from orchestrator.kubelet.resize import requested, sizes
+from orchestrator.kubelet.record import PodState
+from orchestrator.kubelet.resize import pod_requests, spec_resources
 from orchestrator.kubelet.settings import (
     CRITICAL_PRIORITY,
     DISK_AVAILABLE,
@@ -36,7 +36,7 @@ GRACE_SECONDS = 1.0
 MEMORY_TAINT = "node.kubernetes.io/memory-pressure"
 
 
-class Reading(NamedTuple):
+class SignalReading(NamedTuple):
     available: int
     capacity: int
 
@@ -53,97 +53,99 @@ class Shortage(NamedTuple):
     """The most time that an evicted pod gets to end; None: its own grace period."""
 
 
-class Candidate(NamedTuple):
+class EvictionCandidate(NamedTuple):
     """A pod that may be evicted, and what it uses of the resource."""
 
-    record: Record
+    record: PodState
     used: int
 
 
-def disk_readings(name: str, disk: Disk | None) -> dict[str, Reading]:
+def disk_readings(name: str, disk: FilesystemStats | None) -> dict[str, SignalReading]:
     """The eviction signals of ``nodefs`` or ``imagefs``.
 
     A file system without a fixed inode count has no inode signal.
     """
     if disk is None:
         return {}
-    inodes = {f"{name}.inodesFree": Reading(disk.free_inodes, disk.inodes)} if disk.inodes else {}
-    return {f"{name}.available": Reading(disk.available_bytes, disk.capacity_bytes), **inodes}
+    inodes = {f"{name}.inodesFree": SignalReading(disk.free_inodes, disk.inodes)} if disk.inodes else {}
+    return {f"{name}.available": SignalReading(disk.available_bytes, disk.capacity_bytes), **inodes}
 
 
-def shortages(readings: Mapping[str, Reading], thresholds: Mapping[str, Threshold]) -> Iterator[Shortage]:
+def find_shortages(readings: Mapping[str, SignalReading], thresholds: Mapping[str, Threshold]) -> Iterator[Shortage]:
     """The resources that are below their eviction threshold, the most urgent first."""
     for signal, (condition, resource) in SIGNALS.items():
         if signal in readings and signal in thresholds:
             available, capacity = readings[signal]
-            if available < (least := thresholds[signal].of(capacity)):
-                yield Shortage(condition, resource, least, available, signal)
+            if available < (threshold := thresholds[signal].amount_for(capacity)):
+                yield Shortage(condition, resource, threshold, available, signal)
 
 
-class SoftShortages:
+class SoftThresholdTracker:
     """Remembers since when each soft threshold has been crossed without a break."""
 
     def __init__(self, settings: SoftEviction) -> None:
         self._settings = settings
         self._since: dict[str, float] = {}
 
-    def overdue(self, found: Collection[Shortage], now: float) -> list[Shortage]:
+    def update_overdue(self, current: Collection[Shortage], now: float) -> list[Shortage]:
         """Those of the current shortages that have outlasted their grace period."""
-        self._since = {one.signal: self._since.get(one.signal, now) for one in found}
-        most = self._settings.max_pod_grace_seconds
+        self._since = {shortage.signal: self._since.get(shortage.signal, now) for shortage in current}
+        max_grace = self._settings.max_pod_grace_seconds
         return [
-            one._replace(pod_grace_seconds=None if most < 0 else max(most, GRACE_SECONDS))
-            for one in found
-            if now - self._since[one.signal] >= self._settings.grace_seconds[one.signal]
+            shortage._replace(pod_grace_seconds=None if max_grace < 0 else max(max_grace, GRACE_SECONDS))
+            for shortage in current
+            if now - self._since[shortage.signal] >= self._settings.grace_seconds[shortage.signal]
         ]
 
 
-def is_critical(record: Record) -> bool:
+def is_critical(record: PodState) -> bool:
     return record.static or (record.pod().spec.priority or 0) >= CRITICAL_PRIORITY
 
 
-def choose(candidates: Iterable[Candidate], resource: str) -> Candidate | None:
+def choose_eviction_candidate(candidates: Iterable[EvictionCandidate], resource: str) -> EvictionCandidate | None:
     """The pod to evict: pods above their request go first, then the lowest priority, then the largest excess.
 
     Inodes and process ids cannot be requested.
     """
 
-    def rank(one: Candidate) -> tuple[bool, int, int]:
-        spec = one.record.pod().spec
+    def eviction_rank(candidate: EvictionCandidate) -> tuple[bool, int, int]:
+        spec = candidate.record.pod().spec
         if resource in (INODES, PIDS):
-            return True, -(spec.priority or 0), one.used
-        beyond = one.used - requested(spec, sizes(spec), (resource,))[resource]
-        return beyond > 0, -(spec.priority or 0), beyond
+            return True, -(spec.priority or 0), candidate.used
+        excess = candidate.used - pod_requests(spec, spec_resources(spec), (resource,))[resource]
+        return excess > 0, -(spec.priority or 0), excess
 
-    return max(candidates, key=rank, default=None)
+    return max(candidates, key=eviction_rank, default=None)
 
 
-def eviction(shortage: Shortage, chosen: Candidate) -> Verdict:
-    counted = shortage.resource in (INODES, PIDS)
+def eviction_verdict(shortage: Shortage, chosen: EvictionCandidate) -> TerminationVerdict:
+    is_count = shortage.resource in (INODES, PIDS)
     threshold, available, used = (
-        str(amount) if counted else f"{amount // 1024}Ki"
+        str(amount) if is_count else f"{amount // 1024}Ki"
         for amount in (shortage.threshold, shortage.available, chosen.used)
     )
     text = (
         f"The node was low on resource: {shortage.resource}. Threshold quantity: {threshold}, available: {available}. "
     )
-    text += "" if counted else f"The pod was using {used}. "
-    return Verdict(EVICTED, text, shortage.pod_grace_seconds, disruption=True)
+    text += "" if is_count else f"The pod was using {used}. "
+    return TerminationVerdict(EVICTED, text, shortage.pod_grace_seconds, disruption=True)
 
 
-def rejection(record: Record, conditions: Collection[str]) -> Verdict | None:
+def pressure_rejection(record: PodState, conditions: Collection[str]) -> TerminationVerdict | None:
     """Why these pressure conditions reject a new pod; None if they do not. Low memory rejects only BestEffort pods."""
     if is_critical(record):
         return None
-    if set(conditions) == {MEMORY_PRESSURE} and (qos_class(record.pod()) != "BestEffort" or _tolerates(record)):
+    if set(conditions) == {MEMORY_PRESSURE} and (
+        qos_class(record.pod()) != "BestEffort" or _tolerates_memory_pressure(record)
+    ):
         return None
-    return Verdict(EVICTED, f"Pod was rejected: The node had condition: [{' '.join(sorted(conditions))}]. ")
+    return TerminationVerdict(EVICTED, f"Pod was rejected: The node had condition: [{' '.join(sorted(conditions))}]. ")
 
 
-def _tolerates(record: Record) -> bool:
+def _tolerates_memory_pressure(record: PodState) -> bool:
     return any(
-        (one.get("key") or MEMORY_TAINT) == MEMORY_TAINT
-        and (one.get("effect") or "NoSchedule") == "NoSchedule"
-        and not one.get("value")
-        for one in record.object()["spec"].get("tolerations") or ()
+        (toleration.get("key") or MEMORY_TAINT) == MEMORY_TAINT
+        and (toleration.get("effect") or "NoSchedule") == "NoSchedule"
+        and not toleration.get("value")
+        for toleration in record.object()["spec"].get("tolerations") or ()
     )

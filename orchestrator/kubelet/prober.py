@@ -7,12 +7,12 @@ from typing import Protocol
 import msgspec
 
 from orchestrator.kubelet.pod import Container, Probe
-from orchestrator.kubelet.probe import Kind, port_of
+from orchestrator.kubelet.probe import ProbeKind, resolve_port
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
 from orchestrator.kubelet.runtime.slow import SlowRuntime
 
 
-class Answer(msgspec.Struct, frozen=True):
+class ProbeResult(msgspec.Struct, frozen=True):
     """The result of a probe. ``message`` explains a failure."""
 
     success: bool
@@ -27,7 +27,9 @@ class Prober(Protocol):
     does_io: bool
     """Whether a probe may take time. If not, it runs within the kubelet's handler."""
 
-    async def ask(self, container: Container, kind: Kind, probe: Probe, *, container_id: str, ip: str) -> Answer:
+    async def run_probe(
+        self, container: Container, kind: ProbeKind, probe: Probe, *, container_id: str, ip: str
+    ) -> ProbeResult:
         """Run one probe within its timeout. A failing container is a result, never an exception."""
 
 
@@ -40,18 +42,22 @@ class SimulatedProber:
         self.does_io = False
         self._runtime = runtime
 
-    async def ask(self, container: Container, kind: Kind, probe: Probe, *, container_id: str, ip: str) -> Answer:
-        asked = probe.http_get or probe.tcp_socket
-        if asked is not None and isinstance(asked.port, str):
+    async def run_probe(
+        self, container: Container, kind: ProbeKind, probe: Probe, *, container_id: str, ip: str
+    ) -> ProbeResult:
+        action = probe.http_get or probe.tcp_socket
+        if action is not None and isinstance(action.port, str):
             try:
-                port_of(container, asked.port)
-            except ValueError as unknown:
-                return Answer(False, str(unknown))
+                resolve_port(container, action.port)
+            except ValueError as error:
+                return ProbeResult(False, str(error))
         path = (probe.http_get.path or "/") if probe.http_get is not None else ""
-        healthy = self._runtime.healthy(container_id, readiness=kind is not Kind.LIVENESS, path=path)
+        healthy = self._runtime.passes_probe(container_id, readiness=kind is not ProbeKind.LIVENESS, path=path)
         if not healthy:
-            return Answer(False, "the simulated container says no")
-        return Answer(True, until=self._runtime.holds(container_id, readiness=kind is not Kind.LIVENESS))
+            return ProbeResult(False, "the simulated container says no")
+        return ProbeResult(
+            True, until=self._runtime.healthy_until(container_id, readiness=kind is not ProbeKind.LIVENESS)
+        )
 
 
 class SlowProber:
@@ -64,6 +70,8 @@ class SlowProber:
         self._runtime = runtime
         self._prober = SimulatedProber(runtime)
 
-    async def ask(self, container: Container, kind: Kind, probe: Probe, *, container_id: str, ip: str) -> Answer:
+    async def run_probe(
+        self, container: Container, kind: ProbeKind, probe: Probe, *, container_id: str, ip: str
+    ) -> ProbeResult:
         async with self._runtime.round_trip():
-            return await self._prober.ask(container, kind, probe, container_id=container_id, ip=ip)
+            return await self._prober.run_probe(container, kind, probe, container_id=container_id, ip=ip)

@@ -5,29 +5,31 @@ from __future__ import annotations
 from actors import Clock
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet import probe
-from orchestrator.kubelet.executor import Poke, Spawn
-from orchestrator.kubelet.observed import Memory
+from orchestrator.kubelet.executor import RequestSync, SpawnTask
+from orchestrator.kubelet.observed import ContainerState
 from orchestrator.kubelet.pod import Container, is_sidecar
-from orchestrator.kubelet.probe import Due, Probing
-from orchestrator.kubelet.prober import Answer, Prober
-from orchestrator.kubelet.record import Record
-from orchestrator.kubelet.reporter import Reporter
-from orchestrator.kubelet.runtime.runtime import Container as Seen
-from orchestrator.kubelet.runtime.runtime import State
+from orchestrator.kubelet.probe import DueProbe, ProbingState
+from orchestrator.kubelet.prober import Prober, ProbeResult
+from orchestrator.kubelet.record import PodState
+from orchestrator.kubelet.reporter import PodEventReporter
+from orchestrator.kubelet.runtime.runtime import RunState
+from orchestrator.kubelet.runtime.runtime import RuntimeContainer as Seen
 
 
-class Probes:
-    """One per kubelet."""
+class ProbeManager:
+    """Runs the probes of all pods of one kubelet."""
 
-    __slots__ = ("_asking", "_clock", "_poke", "_prober", "_report", "_spawn")
+    __slots__ = ("_clock", "_in_flight", "_prober", "_reporter", "_request_sync", "_spawn")
 
-    def __init__(self, prober: Prober, reporter: Reporter, clock: Clock, *, spawn: Spawn, poke: Poke) -> None:
+    def __init__(
+        self, prober: Prober, reporter: PodEventReporter, clock: Clock, *, spawn: SpawnTask, request_sync: RequestSync
+    ) -> None:
         self._prober = prober
-        self._report = reporter
+        self._reporter = reporter
         self._clock = clock
         self._spawn = spawn
-        self._poke = poke
-        self._asking: dict[tuple[str, probe.Kind], None] = {}
+        self._request_sync = request_sync
+        self._in_flight: dict[tuple[str, probe.ProbeKind], None] = {}
         """The probes under way, by container id and kind."""
 
     @property
@@ -35,7 +37,7 @@ class Probes:
         """Whether probes take time, and so run in the background."""
         return self._prober.does_io
 
-    async def run(self, record: Record, now: float) -> tuple[bool, float | None]:
+    async def run(self, record: PodState, now: float) -> tuple[bool, float | None]:
         """Run the due probes. Returns whether the state of a container changed, and the time of the next probe.
 
         While a deleted pod ends, only readiness is probed: its endpoints say whether it still serves.
@@ -47,114 +49,137 @@ class Probes:
         for container in pod.every_container():
             if not probe.has_probes(container):
                 continue
-            seen = record.observed.containers.get(container.name)
-            if seen is None or seen.state is not State.RUNNING:
+            current = record.observed.containers.get(container.name)
+            if current is None or current.state is not RunState.RUNNING:
                 continue
-            memory = self._memory(record, container, seen)
-            if (memory.stopping is not None and not ending) or memory.post_start or memory.probing is None:
+            local_state = self._ensure_probing_state(record, container, current)
+            if (
+                (local_state.stopping is not None and not ending)
+                or local_state.post_start
+                or local_state.probing is None
+            ):
                 continue
             if ending:
-                memory.probing = probe.only_readiness(memory.probing)
-            changed = await self._ask_due(record, container, seen, memory, now) or changed
-            following = probe.next_at(memory.probing)
-            if following is not None and (wake_at is None or following < wake_at):
-                wake_at = following
+                local_state.probing = probe.keep_only_readiness(local_state.probing)
+            changed = await self._run_due_probes(record, container, current, local_state, now) or changed
+            next_time = probe.next_probe_time(local_state.probing)
+            if next_time is not None and (wake_at is None or next_time < wake_at):
+                wake_at = next_time
         return changed, wake_at
 
-    async def recheck(self, record: Record, now: float) -> float | None:
+    async def recheck_healthy_pod(self, record: PodState, now: float) -> float | None:
         """Run the due probes of a healthy pod. Returns the time of the next one, or None if anything has changed."""
         wake_at: float | None = None
         for container in record.probed:
-            seen = record.observed.containers.get(container.name)
-            memory = record.observed.memory.get(container.name)
-            if seen is None or seen.state is not State.RUNNING or memory is None or memory.stopping is not None:
+            current = record.observed.containers.get(container.name)
+            local_state = record.observed.memory.get(container.name)
+            if (
+                current is None
+                or current.state is not RunState.RUNNING
+                or local_state is None
+                or local_state.stopping is not None
+            ):
                 return None
-            probing = memory.probing
-            if probing is None or memory.attempt != seen.attempt or not (probing.started and probing.ready):
+            probing = local_state.probing
+            if probing is None or local_state.attempt != current.attempt or not (probing.started and probing.ready):
                 return None
-            for one in probe.due(container, probing, now):
-                answer = await self._ask(record, container, seen, one)
-                if not answer.success:
+            for due_probe in probe.due_probes(container, probing, now):
+                result = await self._run_probe(record, container, current, due_probe)
+                if not result.success:
                     return None
-                probing = probe.answered(container, probing, one.kind, success=True, now=now, until=answer.until)
-            memory.probing = probing
-            following = probe.next_at(probing)
-            if following is not None and (wake_at is None or following < wake_at):
-                wake_at = following
+                probing = probe.apply_probe_result(
+                    container, probing, due_probe.kind, success=True, now=now, until=result.until
+                )
+            local_state.probing = probing
+            next_time = probe.next_probe_time(probing)
+            if next_time is not None and (wake_at is None or next_time < wake_at):
+                wake_at = next_time
         return wake_at
 
-    def _memory(self, record: Record, container: Container, seen: Seen) -> Memory:
-        memory = record.observed.of(container.name)
-        if memory.probing is None or memory.attempt != seen.attempt:
-            memory.attempt = seen.attempt
-            known = _known(record.pod().status, container, seen)
-            memory.probing = probe.begin(
-                container, seen.started_at, ready=bool(known.get("ready")), started=bool(known.get("started"))
+    def _ensure_probing_state(self, record: PodState, container: Container, current: Seen) -> ContainerState:
+        local_state = record.observed.container_state(container.name)
+        if local_state.probing is None or local_state.attempt != current.attempt:
+            local_state.attempt = current.attempt
+            last_status = _last_written_status(record.pod().status, container, current)
+            local_state.probing = probe.initial_probing_state(
+                container,
+                current.started_at,
+                ready=bool(last_status.get("ready")),
+                started=bool(last_status.get("started")),
             )
-        return memory
+        return local_state
 
-    async def _ask_due(self, record: Record, container: Container, seen: Seen, memory: Memory, now: float) -> bool:
-        assert memory.probing is not None
-        due = probe.due(container, memory.probing, now, doubted=not self._prober.does_io)
+    async def _run_due_probes(
+        self, record: PodState, container: Container, current: Seen, local_state: ContainerState, now: float
+    ) -> bool:
+        assert local_state.probing is not None
+        due = probe.due_probes(container, local_state.probing, now, include_postponed=not self._prober.does_io)
         if not due:
             return False
         if self._prober.does_io:
-            memory.probing = probe.running_now(memory.probing, due, now)
-            for one in due:
-                if (seen.id, one.kind) not in self._asking:
-                    self._asking[seen.id, one.kind] = None
-                    self._spawn(self._ask_later(record, container, seen, one), f"{one.kind} probe {record.title}")
+            local_state.probing = probe.postpone_running_probes(local_state.probing, due, now)
+            for due_probe in due:
+                if (current.id, due_probe.kind) not in self._in_flight:
+                    self._in_flight[current.id, due_probe.kind] = None
+                    self._spawn(
+                        self._run_probe_in_background(record, container, current, due_probe),
+                        f"{due_probe.kind} probe {record.title}",
+                    )
             return False
         changed = False
-        for one in due:
-            answer = await self._ask(record, container, seen, one)
-            changed = self._answered(record, container, one, answer) or changed
+        for due_probe in due:
+            result = await self._run_probe(record, container, current, due_probe)
+            changed = self._record_result(record, container, due_probe, result) or changed
         return changed
 
-    async def _ask(self, record: Record, container: Container, seen: Seen, due: Due) -> Answer:
+    async def _run_probe(self, record: PodState, container: Container, current: Seen, due: DueProbe) -> ProbeResult:
         sandbox = record.observed.sandbox
         ip = sandbox.ip if sandbox is not None else ""
-        return await self._prober.ask(container, due.kind, due.probe, container_id=seen.id, ip=ip)
+        return await self._prober.run_probe(container, due.kind, due.probe, container_id=current.id, ip=ip)
 
-    async def _ask_later(self, record: Record, container: Container, seen: Seen, due: Due) -> None:
+    async def _run_probe_in_background(
+        self, record: PodState, container: Container, probed: Seen, due: DueProbe
+    ) -> None:
         try:
-            answer = await self._ask(record, container, seen, due)
+            result = await self._run_probe(record, container, probed, due)
         finally:
-            del self._asking[seen.id, due.kind]
-        current = record.observed.of(container.name).attempt == seen.attempt
-        if current and self._answered(record, container, due, answer):
-            self._poke(record.uid)
+            del self._in_flight[probed.id, due.kind]
+        is_current = record.observed.container_state(container.name).attempt == probed.attempt
+        if is_current and self._record_result(record, container, due, result):
+            self._request_sync(record.uid)
 
-    def _answered(self, record: Record, container: Container, due: Due, answer: Answer) -> bool:
-        memory = record.observed.of(container.name)
-        before = memory.probing
+    def _record_result(self, record: PodState, container: Container, due: DueProbe, result: ProbeResult) -> bool:
+        local_state = record.observed.container_state(container.name)
+        before = local_state.probing
         if before is None:
             return False
-        if due.kind is not probe.Kind.READINESS and record.observed.terminating_since is not None:
+        if due.kind is not probe.ProbeKind.READINESS and record.observed.terminating_since is not None:
             return False
         now = self._clock.time()
-        after = probe.answered(container, before, due.kind, success=answer.success, now=now, until=answer.until)
-        memory.probing = after
-        if not answer.success:
+        after = probe.apply_probe_result(
+            container, before, due.kind, success=result.success, now=now, until=result.until
+        )
+        local_state.probing = after
+        if not result.success:
             title = due.kind.value.capitalize()
-            self._report.warning(record, "Unhealthy", f"{title} probe failed: {answer.message}", container.name)
-        elif answer.warning:
-            text = f"{due.kind.value.capitalize()} probe warning: {answer.warning}"
-            self._report.warning(record, "ProbeWarning", text, container.name)
+            self._reporter.warning(record, "Unhealthy", f"{title} probe failed: {result.message}", container.name)
+        elif result.warning:
+            text = f"{due.kind.value.capitalize()} probe warning: {result.warning}"
+            self._reporter.warning(record, "ProbeWarning", text, container.name)
         if after.unhealthy is not None and before.unhealthy is None:
-            memory.unhealthy = f"Container {container.name} failed {after.unhealthy} probe, will be restarted"
-        return _differs(before, after)
+            local_state.unhealthy = f"Container {container.name} failed {after.unhealthy} probe, will be restarted"
+        return _has_outcome_changed(before, after)
 
 
-def _differs(before: Probing, after: Probing) -> bool:
+def _has_outcome_changed(before: ProbingState, after: ProbingState) -> bool:
     return (before.started, before.ready, before.unhealthy) != (after.started, after.ready, after.unhealthy)
 
 
-def _known(status: Object, container: Container, seen: Seen) -> Object:
+def _last_written_status(status: Object, container: Container, current: Seen) -> Object:
     """The last written status of this container, so that a ready pod stays ready when the kubelet restarts."""
     field = "initContainerStatuses" if is_sidecar(container) else "containerStatuses"
-    for one in status.get(field) or ():
-        if one.get("name") == container.name and str(one.get("containerID", "")).endswith(f"://{seen.id}"):
-            found: Object = one
-            return found
+    for entry in status.get(field) or ():
+        if entry.get("name") == container.name and str(entry.get("containerID", "")).endswith(f"://{current.id}"):
+            container_status: Object = entry
+            return container_status
     return {}

@@ -5,29 +5,29 @@ The container's ``restartPolicyRules`` come first, then its ``restartPolicy``, t
 
 from __future__ import annotations
 
-from orchestrator.kubelet.backoff import ready_at
-from orchestrator.kubelet.observed import Memory, Observed
+from orchestrator.kubelet.backoff import next_attempt_time
+from orchestrator.kubelet.observed import ContainerState, ObservedPod
 from orchestrator.kubelet.pod import Container, Pod, is_sidecar
-from orchestrator.kubelet.runtime.runtime import Container as RuntimeContainer
-from orchestrator.kubelet.runtime.runtime import State
+from orchestrator.kubelet.runtime.runtime import RunState
+from orchestrator.kubelet.runtime.runtime import RuntimeContainer as RuntimeContainer
 
 ALL_CONTAINERS = "RestartAllContainers"
 
 
-def restarts(pod: Pod, container: Container, exit_code: int, *, init: bool) -> bool:
+def should_restart(pod: Pod, container: Container, exit_code: int, *, init: bool) -> bool:
     """Whether a container is restarted after this exit code.
 
     An init container that succeeded is not, unless it is a sidecar.
     """
     if init and exit_code == 0 and not is_sidecar(container):
         return False
-    if container.restart_policy_rules and action_of(container, exit_code):
+    if container.restart_policy_rules and restart_rule_action(container, exit_code):
         return True
     policy = container.restart_policy or pod.spec.restart_policy
     return policy == "Always" or (policy == "OnFailure" and exit_code != 0)
 
 
-def action_of(container: Container, exit_code: int) -> str:
+def restart_rule_action(container: Container, exit_code: int) -> str:
     """The action of the first rule that matches; empty if none does."""
     for rule in container.restart_policy_rules or ():
         codes = rule.exit_codes
@@ -36,7 +36,7 @@ def action_of(container: Container, exit_code: int) -> str:
     return ""
 
 
-def restarts_all(pod: Pod, observed: Observed) -> RuntimeContainer | None:
+def find_restart_all_trigger(pod: Pod, observed: ObservedPod) -> RuntimeContainer | None:
     """The exited container whose restart rule restarts the whole pod, init containers included; None if there is
     none."""
     if not observed.containers:
@@ -44,13 +44,13 @@ def restarts_all(pod: Pod, observed: Observed) -> RuntimeContainer | None:
     for container in pod.every_container():
         if not container.restart_policy_rules:
             continue
-        seen = observed.containers.get(container.name)
-        ended = seen is not None and seen.state is State.EXITED
-        if seen is not None and ended and action_of(container, seen.exit_code) == ALL_CONTAINERS:
-            return seen
+        current = observed.containers.get(container.name)
+        ended = current is not None and current.state is RunState.EXITED
+        if current is not None and ended and restart_rule_action(container, current.exit_code) == ALL_CONTAINERS:
+            return current
     return None
 
 
-def restart_at(memory: Memory | None, ended: RuntimeContainer) -> float:
+def next_restart_time(local_state: ContainerState | None, ended: RuntimeContainer) -> float:
     """When an ended container may start again; 0.0: at once, whatever the clock says."""
-    return 0.0 if memory is None else ready_at(memory.backoff, ended.finished_at)
+    return 0.0 if local_state is None else next_attempt_time(local_state.backoff, ended.finished_at)

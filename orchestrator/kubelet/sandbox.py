@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 
-from orchestrator.apimachinery.addresses import in_url
+from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.names import sysctl_name
+from orchestrator.apimachinery.names import normalize_sysctl_name
 from orchestrator.kubelet.pod import Pod, is_sidecar
-from orchestrator.kubelet.resize import pod_size, sizes
-from orchestrator.kubelet.resolver import Resolver
+from orchestrator.kubelet.resize import pod_size, spec_resources
+from orchestrator.kubelet.resolver import ResolverConfig
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import HostPort, Processes, SandboxConfig, Sharing
-from orchestrator.kubelet.support import GROUPS
+from orchestrator.kubelet.runtime.runtime import HostPort, PidNamespaceMode, PodSharedSettings, SandboxConfig
+from orchestrator.kubelet.support import CONTAINER_GROUPS
 
 MAX_HOSTNAME = 63
 MAX_FQDN = 64
@@ -22,7 +22,7 @@ MAX_FQDN = 64
 def sandbox_config(
     pod: Pod,
     spec: Object,
-    resolver: Resolver,
+    resolver: ResolverConfig,
     *,
     attempt: int,
     cluster_domain: str,
@@ -34,7 +34,7 @@ def sandbox_config(
     Raises ``RuntimeFailure`` if ``setHostnameAsFQDN`` is set and the FQDN is too long for a host name.
     """
     meta = pod.metadata
-    hostname, domain = names_of(pod, spec, cluster_domain)
+    hostname, domain = hostname_and_domain(pod, spec, cluster_domain)
     security = spec.get("securityContext") or {}
     return SandboxConfig(
         meta.uid,
@@ -46,15 +46,17 @@ def sandbox_config(
         hostname=hostname,
         domain=domain,
         full_hostname=bool(spec.get("setHostnameAsFQDN")),
-        host_aliases=tuple((one["ip"], tuple(one.get("hostnames") or ())) for one in spec.get("hostAliases") or ()),
+        host_aliases=tuple(
+            (alias["ip"], tuple(alias.get("hostnames") or ())) for alias in spec.get("hostAliases") or ()
+        ),
         host_network=pod.spec.host_network,
-        sharing=sharing_of(pod, spec, handler),
+        sharing=namespace_sharing(pod, spec, handler),
         ports=() if pod.spec.host_network else host_ports(pod, addresses),
         dns_servers=resolver.servers,
         dns_searches=resolver.searches,
         dns_options=resolver.options,
-        sysctls={sysctl_name(one["name"]): one["value"] for one in security.get("sysctls") or ()},
-        privileged=any(_is_privileged(one) for kind in GROUPS for one in spec.get(kind) or ()),
+        sysctls={normalize_sysctl_name(sysctl["name"]): sysctl["value"] for sysctl in security.get("sysctls") or ()},
+        privileged=any(_is_privileged(container) for kind in CONTAINER_GROUPS for container in spec.get(kind) or ()),
     )
 
 
@@ -62,12 +64,12 @@ def _is_privileged(container: Object) -> bool:
     return bool((container.get("securityContext") or {}).get("privileged"))
 
 
-def names_of(pod: Pod, spec: Object, cluster_domain: str) -> tuple[str, str]:
+def hostname_and_domain(pod: Pod, spec: Object, cluster_domain: str) -> tuple[str, str]:
     """The host name of a pod, and its domain, which is empty without ``subdomain``."""
     override = spec.get("hostnameOverride")
     if override:
-        return _cut(override), ""
-    meta, hostname = pod.metadata, _cut(pod.spec.hostname or pod.metadata.name)
+        return _truncate_hostname(override), ""
+    meta, hostname = pod.metadata, _truncate_hostname(pod.spec.hostname or pod.metadata.name)
     domain = f"{pod.spec.subdomain}.{meta.namespace}.svc.{cluster_domain}" if pod.spec.subdomain else ""
     if spec.get("setHostnameAsFQDN") and domain:
         full = f"{hostname}.{domain}"
@@ -77,14 +79,16 @@ def names_of(pod: Pod, spec: Object, cluster_domain: str) -> tuple[str, str]:
     return hostname, domain
 
 
-def _cut(name: str) -> str:
+def _truncate_hostname(name: str) -> str:
     return name if len(name) <= MAX_HOSTNAME else name[:MAX_HOSTNAME].rstrip("-.")
 
 
-def sharing_of(pod: Pod, spec: Object, handler: str) -> Sharing:
-    processes = Processes.POD if spec.get("shareProcessNamespace") else Processes.CONTAINER
-    size = pod_size(pod.spec, sizes(pod.spec)) if pod.spec.resources is not None else None
-    return Sharing(Processes.NODE if spec.get("hostPID") else processes, bool(spec.get("hostIPC")), handler, size)
+def namespace_sharing(pod: Pod, spec: Object, handler: str) -> PodSharedSettings:
+    processes = PidNamespaceMode.POD if spec.get("shareProcessNamespace") else PidNamespaceMode.CONTAINER
+    size = pod_size(pod.spec, spec_resources(pod.spec)) if pod.spec.resources is not None else None
+    return PodSharedSettings(
+        PidNamespaceMode.NODE if spec.get("hostPID") else processes, bool(spec.get("hostIPC")), handler, size
+    )
 
 
 def host_ports(pod: Pod, addresses: tuple[str, ...]) -> tuple[HostPort, ...]:
@@ -98,11 +102,11 @@ def host_ports(pod: Pod, addresses: tuple[str, ...]) -> tuple[HostPort, ...]:
     )
 
 
-def unreachable(ports: Iterable[HostPort], pod: Collection[str]) -> Iterator[str]:
-    """A message for each host port that the kernel cannot forward to a pod with the addresses ``pod``."""
+def explain_unreachable_ports(ports: Iterable[HostPort], pod_addresses: Collection[str]) -> Iterator[str]:
+    """A message for each host port that the kernel cannot forward to a pod with the addresses ``pod_addresses``."""
     for port in ports:
-        place, family = f"{in_url(port.address)}:{port.port}", "IPv6" if ":" in port.address else "IPv4"
+        endpoint, family = f"{format_url_host(port.address)}:{port.port}", "IPv6" if ":" in port.address else "IPv4"
         if port.address == "::1":
-            yield f"Nothing answers at host port {place}, because the kernel forwards nothing that is sent to ::1"
-        elif not any((":" in address) is (family == "IPv6") for address in pod):
-            yield f"Nothing answers at host port {place}, because the pod has no {family} address"
+            yield f"Nothing answers at host port {endpoint}, because the kernel forwards nothing that is sent to ::1"
+        elif not any((":" in address) is (family == "IPv6") for address in pod_addresses):
+            yield f"Nothing answers at host port {endpoint}, because the pod has no {family} address"

@@ -14,12 +14,12 @@ from orchestrator.client.node import (
     OUTPUT_CREDIT,
     STDOUT,
     Credit,
-    Finished,
     Hangup,
     Input,
     InputEnd,
     Output,
     Resize,
+    SessionFinished,
     SessionInput,
     SessionOutput,
 )
@@ -33,7 +33,7 @@ MAX_SESSIONS = 256
 """The most sessions that may be open on one node."""
 
 
-class Stream(Protocol):
+class SessionStream(Protocol):
     """The source and sink of a session's data: a program, a log or a connection."""
 
     async def output(self) -> AsyncIterator[tuple[int, bytes]]: ...
@@ -53,12 +53,12 @@ class Stream(Protocol):
 class LogStream:
     """The log of a container. Input is ignored."""
 
-    def __init__(self, pieces: AsyncIterator[bytes]) -> None:
-        self._pieces = pieces
+    def __init__(self, chunks: AsyncIterator[bytes]) -> None:
+        self._chunks = chunks
 
     async def output(self) -> AsyncIterator[tuple[int, bytes]]:
-        async for piece in self._pieces:
-            yield STDOUT, piece
+        async for chunk in self._chunks:
+            yield STDOUT, chunk
 
     async def finish(self) -> int | None:
         return None
@@ -81,11 +81,11 @@ class ProgramStream:
 
     def __init__(self, session: Session, *, stdout: bool, stderr: bool) -> None:
         self._session = session
-        self._wanted = (stdout, stderr)
+        self._enabled_channels = (stdout, stderr)
 
     async def output(self) -> AsyncIterator[tuple[int, bytes]]:
         async for channel, data in self._session.output():
-            if self._wanted[channel - 1]:
+            if self._enabled_channels[channel - 1]:
                 yield channel, data
 
     async def finish(self) -> int | None:
@@ -146,7 +146,10 @@ class PortStream:
 
 
 class SessionActor(Actor):
-    """Owns ``stream``; ends with the subscriber, with the program, or with the kubelet."""
+    """Relays one session between ``stream``, which it owns, and its subscriber.
+
+    It ends with the subscriber, with the program, or with the kubelet.
+    """
 
     def __init__(self, stream: Any, subscriber: Ref[SessionOutput]) -> None:
         self._stream = stream
@@ -181,15 +184,15 @@ class SessionActor(Actor):
         await self._stream.close()
 
     async def _pump_output(self) -> None:
-        finished = Finished()
+        finished = SessionFinished()
         try:
             async for channel, data in self._stream.output():
                 for start in range(0, len(data), MAX_FRAME_BYTES):
                     await self._credit.acquire()
                     await self._subscriber.tell(Output(channel, data[start : start + MAX_FRAME_BYTES]))
-            finished = Finished(await self._stream.finish())
+            finished = SessionFinished(await self._stream.finish())
         except (RuntimeFailure, OSError) as failure:
-            finished = Finished(error=str(failure))
+            finished = SessionFinished(error=str(failure))
         await self._subscriber.tell(finished)
         self.context.stop()
 

@@ -17,7 +17,7 @@ class Threshold(msgspec.Struct, frozen=True):
     amount: int = 0
     percent: float = 0.0
 
-    def of(self, capacity: int) -> int:
+    def amount_for(self, capacity: int) -> int:
         return self.amount or int(capacity * self.percent / 100)
 
 
@@ -25,7 +25,7 @@ MEMORY_AVAILABLE, DISK_AVAILABLE, PIDS_AVAILABLE = "memory.available", "nodefs.a
 EVICTION_HARD = {MEMORY_AVAILABLE: Threshold(100 * 1024**2), DISK_AVAILABLE: Threshold(1024**3)}
 """The default eviction thresholds. Kubernetes' default of 10 % free disk is too much for a developer's machine."""
 
-Stage = tuple[int, float]
+ShutdownStage = tuple[int, float]
 """A step of a node's shutdown: the lowest priority of its pods, and the seconds that they get."""
 
 
@@ -50,7 +50,8 @@ class SoftEviction(msgspec.Struct, frozen=True):
 
 
 class NodeSettings(msgspec.Struct, frozen=True):
-    """A size of 0 is that of the machine. The ``reserved`` amounts are not available to pods."""
+    """The settings of a node. A size of 0 is that of the machine. The ``reserved`` amounts are not available to
+    pods."""
 
     labels: dict[str, str] = {}
     taints: tuple[Object, ...] = ()
@@ -68,7 +69,7 @@ class NodeSettings(msgspec.Struct, frozen=True):
     """The unsafe sysctls that pods may set: names, or prefixes that end in ``*``."""
     static_pod_path: str = ""
     images: ImagePolicy = ImagePolicy()
-    shutdown: tuple[Stage, ...] = ()
+    shutdown: tuple[ShutdownStage, ...] = ()
     """The stages of a graceful node shutdown, lowest priority first.
 
     If empty, the node does not watch for a shutdown.
@@ -76,4 +77,4 @@ class NodeSettings(msgspec.Struct, frozen=True):
     eviction_soft: SoftEviction = SoftEviction()
 
 
-USUAL = NodeSettings()
+DEFAULT_SETTINGS = NodeSettings()

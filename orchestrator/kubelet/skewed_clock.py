@@ -9,7 +9,7 @@ from actors.clock import Handle
 
 
 class SkewedClock:
-    """``clock`` with a wall time that is ``skew_seconds`` ahead. Monotonic time and timers are correct."""
+    """A wrapper of ``clock`` whose wall time is ``skew_seconds`` ahead. Monotonic time and timers are correct."""
 
     __slots__ = ("_clock", "skew_seconds")
 

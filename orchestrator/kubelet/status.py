@@ -8,20 +8,26 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
-from orchestrator.kubelet.conditions import conditions
+from orchestrator.kubelet.conditions import pod_conditions
 from orchestrator.kubelet.container_status import container_status
-from orchestrator.kubelet.observed import Observed
-from orchestrator.kubelet.phase import initialized, phase_of
+from orchestrator.kubelet.observed import ObservedPod
+from orchestrator.kubelet.phase import compute_phase, is_initialized
 from orchestrator.kubelet.pod import Container, Pod
 from orchestrator.kubelet.qos import qos_class
-from orchestrator.kubelet.resize import whole_status
+from orchestrator.kubelet.resize import pod_level_status
 
-FOREIGN = ("nominatedNodeName", "resourceClaimStatuses", "resize", "extendedResourceClaimStatus", "allocatedResources")
+FOREIGN_STATUS_FIELDS = (
+    "nominatedNodeName",
+    "resourceClaimStatuses",
+    "resize",
+    "extendedResourceClaimStatus",
+    "allocatedResources",
+)
 """Status fields that other components write. They are kept unchanged."""
 
 
-class Host(msgspec.Struct, frozen=True):
-    """The facts about the node that appear in the status of its pods."""
+class HostInfo(msgspec.Struct, frozen=True):
+    """The information about the node that appears in the status of its pods."""
 
     ip: str
     runtime: str
@@ -29,15 +35,15 @@ class Host(msgspec.Struct, frozen=True):
     """The IPv6 address of a dual-stack node. If it is empty, pods have no IPv6 address either."""
 
 
-def pod_status(pod: Pod, observed: Observed, host: Host, now: float) -> Object:
+def pod_status(pod: Pod, observed: ObservedPod, host: HostInfo, now: float) -> Object:
     """The complete status. Timestamps change only with what they describe, so an unchanged pod needs no write."""
-    phase = phase_of(pod, observed)
+    phase = compute_phase(pod, observed)
     status: Object = {"observedGeneration": pod.metadata.generation, "phase": phase}
-    status["conditions"] = conditions(pod, observed, phase, now)
-    _explain(status, pod, observed, phase)
+    status["conditions"] = pod_conditions(pod, observed, phase, now)
+    _add_reason_and_message(status, pod, observed, phase)
     status["hostIP"] = host.ip
     status["hostIPs"] = [{"ip": host.ip}]
-    ip = _ip(pod, observed, host)
+    ip = _pod_ip(pod, observed, host)
     if ip:
         status["podIP"] = ip
         status["podIPs"] = [{"ip": ip}]
@@ -47,16 +53,16 @@ def pod_status(pod: Pod, observed: Observed, host: Host, now: float) -> Object:
     status["qosClass"] = qos_class(pod)
     # A pod that failed before its start has no containers. kubectl would show them as waiting in place of its reason.
     if phase != "Failed" or observed.containers or "containerStatuses" in pod.status:
-        _containers(status, pod, observed, now, host.runtime)
-    for field in FOREIGN:
+        _add_container_statuses(status, pod, observed, now, host.runtime)
+    for field in FOREIGN_STATUS_FIELDS:
         if field in pod.status:
             status[field] = pod.status[field]
     if pod.spec.resources is not None:
-        status |= whole_status(pod.spec, observed.resize)
+        status |= pod_level_status(pod.spec, observed.resize)
     return status
 
 
-def _ip(pod: Pod, observed: Observed, host: Host) -> str:
+def _pod_ip(pod: Pod, observed: ObservedPod, host: HostInfo) -> str:
     if pod.spec.host_network:
         return host.ip
     if observed.sandbox is not None and observed.sandbox.ip:
@@ -64,16 +70,16 @@ def _ip(pod: Pod, observed: Observed, host: Host) -> str:
     return str(pod.status.get("podIP") or "")
 
 
-def _add_ipv6(status: Object, pod: Pod, observed: Observed, host: Host) -> None:
+def _add_ipv6(status: Object, pod: Pod, observed: ObservedPod, host: HostInfo) -> None:
     status["hostIPs"] = [{"ip": host.ip}, {"ip": host.ipv6}]
-    second = host.ipv6 if pod.spec.host_network else observed.sandbox.ipv6 if observed.sandbox is not None else ""
-    if second:
-        status["podIPs"] = [*status["podIPs"], {"ip": second}]
+    pod_ipv6 = host.ipv6 if pod.spec.host_network else observed.sandbox.ipv6 if observed.sandbox is not None else ""
+    if pod_ipv6:
+        status["podIPs"] = [*status["podIPs"], {"ip": pod_ipv6}]
     elif (observed.sandbox is None or not observed.sandbox.ip) and pod.status.get("podIPs"):
         status["podIPs"] = pod.status["podIPs"]  # it has ended
 
 
-def _explain(status: Object, pod: Pod, observed: Observed, phase: str) -> None:
+def _add_reason_and_message(status: Object, pod: Pod, observed: ObservedPod, phase: str) -> None:
     verdict = observed.verdict
     if verdict is not None and phase == "Failed":
         status["reason"], status["message"] = verdict.reason, verdict.message
@@ -83,16 +89,17 @@ def _explain(status: Object, pod: Pod, observed: Observed, phase: str) -> None:
             status[field] = pod.status[field]
 
 
-def _containers(status: Object, pod: Pod, observed: Observed, now: float, runtime: str) -> None:
-    waiting = "ContainerCreating" if initialized(pod, observed) else "PodInitializing"
+def _add_container_statuses(status: Object, pod: Pod, observed: ObservedPod, now: float, runtime: str) -> None:
+    waiting = "ContainerCreating" if is_initialized(pod, observed) else "PodInitializing"
 
-    def all_of(containers: list[Container], **options: Any) -> list[Object]:
+    def build_statuses(containers: list[Container], **options: Any) -> list[Object]:
         return [
-            container_status(pod, one, observed, now, runtime=runtime, waiting=waiting, **options) for one in containers
+            container_status(pod, container, observed, now, runtime=runtime, waiting=waiting, **options)
+            for container in containers
         ]
 
     if pod.spec.init_containers:
-        status["initContainerStatuses"] = all_of(pod.spec.init_containers, init=True)
-    status["containerStatuses"] = all_of(pod.spec.containers)
+        status["initContainerStatuses"] = build_statuses(pod.spec.init_containers, init=True)
+    status["containerStatuses"] = build_statuses(pod.spec.containers)
     if pod.spec.ephemeral_containers:
-        status["ephemeralContainerStatuses"] = all_of(pod.spec.ephemeral_containers)
+        status["ephemeralContainerStatuses"] = build_statuses(pod.spec.ephemeral_containers)

@@ -1,7 +1,8 @@
 """Which fields of a pod spec a runtime supports. Pure.
 
 A path names a field without positions, and all fields below it. ``containers`` stands for init and ephemeral containers
-too. ``KUBELET`` has the fields that work alike on every runtime. Each runtime declares the others in a ``Support``.
+too. ``RUNTIME_INDEPENDENT_FIELDS`` has the fields that work the same on every runtime. Each runtime declares the others
+in a ``RuntimeSupport``.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 
-KUBELET = (
+RUNTIME_INDEPENDENT_FIELDS = (
     *("affinity", "nodeName", "nodeSelector", "overhead", "preemptionPolicy", "priority", "priorityClassName"),
     *("schedulerName", "schedulingGates", "schedulingGroup", "tolerations", "topologySpreadConstraints"),
     *("automountServiceAccountToken", "serviceAccount", "serviceAccountName", "enableServiceLinks"),
@@ -33,7 +34,7 @@ KUBELET = (
 """The pod fields that the API server, the scheduler or the kubelet implement, whatever the runtime. Volume types that
 the kubelet lacks fail to mount."""
 
-HARMLESS: Mapping[str, tuple[Any, ...]] = {
+HARMLESS_VALUES: Mapping[str, tuple[Any, ...]] = {
     "os.name": ("linux",),
     "securityContext.supplementalGroupsPolicy": ("Merge",),
     "securityContext.seccompProfile.type": ("Unconfined",),
@@ -49,14 +50,14 @@ HARMLESS: Mapping[str, tuple[Any, ...]] = {
 }
 """Values that ask for nothing, in addition to false, 0 and empty ones."""
 
-INVERTED = ("hostUsers",)
+INVERTED_FIELDS = ("hostUsers",)
 """Fields for which the value false requests a feature."""
 TOKEN_VOLUME = "kube-api-access-"
 """The prefix of the volume that admission adds to every pod."""
-GROUPS = ("containers", "initContainers", "ephemeralContainers")
+CONTAINER_GROUPS = ("containers", "initContainers", "ephemeralContainers")
 
 
-class Support(msgspec.Struct, frozen=True):
+class RuntimeSupport(msgspec.Struct, frozen=True):
     """The pod fields that a runtime supports, refuses or does not enforce. ``refused`` and ``unenforced`` give reasons.
 
     A pod with a refused field does not start. A pod with an unenforced field runs and gets an Event, because such a
@@ -70,32 +71,32 @@ class Support(msgspec.Struct, frozen=True):
     """Whether the kernel forwards host ports to pods. It cannot forward between IP families, or from ::1."""
 
 
-def refusals(spec: Object, support: Support) -> list[str]:
-    return list(_found(spec, support.refused))
+def unsupported_fields(spec: Object, support: RuntimeSupport) -> list[str]:
+    return list(_describe_set_fields(spec, support.refused))
 
 
-def unenforced(spec: Object, support: Support) -> list[str]:
-    return list(_found(spec, support.unenforced))
+def unenforced_fields(spec: Object, support: RuntimeSupport) -> list[str]:
+    return list(_describe_set_fields(spec, support.unenforced))
 
 
-def _found(spec: Object, declared: Mapping[str, str]) -> Iterator[str]:
-    for path, why in declared.items():
-        group, _, below = path.partition(".")
-        for name in GROUPS if group == "containers" else (group,):
-            if name in spec and _is_set(spec[name], below.split(".") if below else [], path):
-                yield f"spec.{name}{'.' if below else ''}{below}: {why}"
+def _describe_set_fields(spec: Object, declared: Mapping[str, str]) -> Iterator[str]:
+    for path, reason in declared.items():
+        group, _, subpath = path.partition(".")
+        for name in CONTAINER_GROUPS if group == "containers" else (group,):
+            if name in spec and _is_set(spec[name], subpath.split(".") if subpath else [], path):
+                yield f"spec.{name}{'.' if subpath else ''}{subpath}: {reason}"
 
 
-def _is_set(value: Any, below: list[str], path: str) -> bool:
+def _is_set(value: Any, subpath: list[str], path: str) -> bool:
     """Whether a value, or a field below it, asks for something."""
-    if path in INVERTED:
+    if path in INVERTED_FIELDS:
         return value is False
     if isinstance(value, dict) and str(value.get("name")).startswith(TOKEN_VOLUME):
         return False
     if isinstance(value, list):
-        return any(_is_set(one, below, path) for one in value)
-    if below:
-        return isinstance(value, dict) and below[0] in value and _is_set(value[below[0]], below[1:], path)
+        return any(_is_set(child, subpath, path) for child in value)
+    if subpath:
+        return isinstance(value, dict) and subpath[0] in value and _is_set(value[subpath[0]], subpath[1:], path)
     if isinstance(value, dict):
-        return any(_is_set(one, [], f"{path}.{key}") for key, one in value.items())
-    return bool(value) and value not in HARMLESS.get(path, ())
+        return any(_is_set(child, [], f"{path}.{key}") for key, child in value.items())
+    return bool(value) and value not in HARMLESS_VALUES.get(path, ())

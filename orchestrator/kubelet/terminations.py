@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping
 
-from orchestrator.client.node_usage import Termination
-from orchestrator.kubelet.container_status import reason_of
+from orchestrator.client.node_usage import ContainerTermination
+from orchestrator.kubelet.container_status import termination_reason
 from orchestrator.kubelet.pod import Pod
-from orchestrator.kubelet.runtime.runtime import Container, State
+from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer
 
-STATUSES = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
+STATUS_FIELDS = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
 
 
-class Terminations:
+class TerminationCounter:
     """The termination counters of one kubelet.
 
     Exits that a pod's status already showed when the kubelet started are not counted again.
@@ -22,35 +22,47 @@ class Terminations:
     __slots__ = ("_counts",)
 
     def __init__(self) -> None:
-        self._counts: Counter[Termination] = Counter()
+        self._counts: Counter[ContainerTermination] = Counter()
 
-    def note(self, pod: Pod, before: Mapping[str, Container], now: Mapping[str, Container]) -> None:
+    def count_exits(
+        self, pod: Pod, before: Mapping[str, RuntimeContainer], current: Mapping[str, RuntimeContainer]
+    ) -> None:
         """Count the containers that have exited between two observations of a pod."""
-        for name, one in now.items():
-            if one.state is not State.EXITED:
+        for name, container in current.items():
+            if container.state is not RunState.EXITED:
                 continue
-            held = before.get(name)
-            known = _is_told(pod, one.id) if held is None else held.id == one.id and held.state is State.EXITED
+            previous = before.get(name)
+            known = (
+                _is_exit_reported(pod, container.id)
+                if previous is None
+                else previous.id == container.id and previous.state is RunState.EXITED
+            )
             if not known:
-                self._counts[Termination(_kind(pod, name), one.exit_code, reason_of(one))] += 1
+                self._counts[
+                    ContainerTermination(_container_kind(pod, name), container.exit_code, termination_reason(container))
+                ] += 1
 
-    def counts(self) -> tuple[tuple[Termination, int], ...]:
+    def counts(self) -> tuple[tuple[ContainerTermination, int], ...]:
         return tuple(self._counts.items())
 
 
-def _kind(pod: Pod, name: str) -> str:
-    for one in pod.spec.containers:  # Main containers are the most common, so they are searched first.
-        if one.name == name:
+def _container_kind(pod: Pod, name: str) -> str:
+    for container in pod.spec.containers:  # Main containers are the most common, so they are searched first.
+        if container.name == name:
             return "container"
-    return "init_container" if any(one.name == name for one in pod.init_containers()) else "ephemeral_container"
+    return (
+        "init_container"
+        if any(container.name == name for container in pod.init_containers())
+        else "ephemeral_container"
+    )
 
 
-def _is_told(pod: Pod, container_id: str) -> bool:
+def _is_exit_reported(pod: Pod, container_id: str) -> bool:
     """Whether the pod's status at the API server says how this container ended."""
     ends = (
-        (one.get(state) or {}).get("terminated") or {}
-        for field in STATUSES
-        for one in pod.status.get(field) or ()
+        (container_status.get(state) or {}).get("terminated") or {}
+        for field in STATUS_FIELDS
+        for container_status in pod.status.get(field) or ()
         for state in ("state", "lastState")
     )
     return any(str(end.get("containerID")).endswith(f"://{container_id}") for end in ends)

@@ -6,16 +6,16 @@ from collections.abc import Callable, Mapping
 
 from actors import Context
 from actors.log import Log
-from orchestrator.kubelet.disk_limits import over_limit
+from orchestrator.kubelet.disk_limits import check_storage_limits
 from orchestrator.kubelet.evictor import Evictor
 from orchestrator.kubelet.garbage.collector import ImageCollector
-from orchestrator.kubelet.garbage.remains import remove_remains
-from orchestrator.kubelet.materials import Materials
-from orchestrator.kubelet.node_keeper import NodeKeeper
-from orchestrator.kubelet.observed import Verdict
+from orchestrator.kubelet.garbage.remains import clean_up_ended_pods
+from orchestrator.kubelet.materials import VolumeManager
+from orchestrator.kubelet.node_keeper import NodeReporter
+from orchestrator.kubelet.observed import TerminationVerdict
 from orchestrator.kubelet.phase import is_terminal
 from orchestrator.kubelet.pressure import EVICTED, GRACE_SECONDS
-from orchestrator.kubelet.record import Record
+from orchestrator.kubelet.record import PodState
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Runtime
 
@@ -25,87 +25,93 @@ IMAGES_SECONDS = 60.0
 log = Log(name="orchestrator.kubelet")
 
 
-class Upkeep:
-    """A part of the kubelet's actor, which works in tasks. ``evict`` ends a pod."""
+class Housekeeping:
+    """The periodic work of a kubelet, which runs in tasks of its actor. ``evict`` ends a pod."""
 
     def __init__(
         self,
         context: Context,
         runtime: Runtime,
-        materials: Materials,
+        volume_manager: VolumeManager,
         *,
-        node: NodeKeeper,
-        records: Mapping[str, Record],
+        node: NodeReporter,
+        records: Mapping[str, PodState],
         images: ImageCollector | None,
-        evict: Callable[[Record, Verdict], None],
+        evict: Callable[[PodState, TerminationVerdict], None],
     ) -> None:
         self._context = context
         self._runtime = runtime
-        self._materials = materials
+        self._volume_manager = volume_manager
         self._node = node
         self._records = records
         self._images = images
         self._evict = evict
-        self._evictor = Evictor(runtime, materials, context.clock, node.config.settings, images)
+        self._evictor = Evictor(runtime, volume_manager, context.clock, node.config.settings, images)
         self._busy = False
         self._collected_at: float | None = context.clock.monotonic()
         # The time of the last image garbage collection; None while one is running.
 
-    def begin(self) -> None:
+    def start_round(self) -> None:
         """Begin a round of the periodic work, unless the last one is still under way."""
         if not self._busy:
             self._busy = True
-            self._context.task(self._round(), "upkeep")
+            self._context.task(self._run_round(), "upkeep")
         if self._images is not None:
-            self._images.note_use(self._records.values())
+            self._images.record_image_use(self._records.values())
             last = self._collected_at
             if last is not None and self._context.clock.monotonic() - last >= IMAGES_SECONDS:
                 self._collected_at = None
-                self._context.task(self._collect(self._images), "image collection")
+                self._context.task(self._collect_images(self._images), "image collection")
 
-    async def _round(self) -> None:
+    async def _run_round(self) -> None:
         try:
             records = list(self._records.values())
-            stopped = (one for one in records if one.observed.containers and not one.observed.alive())
-            evicted = [one for one in stopped if one.pod().status.get("reason") == EVICTED]
-            await remove_remains(evicted, self._runtime, self._materials)
-            await self._relieve(records)
+            stopped = (
+                candidate
+                for candidate in records
+                if candidate.observed.containers and not candidate.observed.has_running_container()
+            )
+            evicted = [candidate for candidate in stopped if candidate.pod().status.get("reason") == EVICTED]
+            await clean_up_ended_pods(evicted, self._runtime, self._volume_manager)
+            await self._relieve_pressure(records)
             for record in records:
                 observed = record.observed
                 if observed.volumes_ready and observed.terminating_since is None and not record.finished:
-                    await self._refresh(record)
+                    await self._refresh_volumes(record)
         finally:
             self._busy = False
 
-    async def _refresh(self, record: Record) -> None:
+    async def _refresh_volumes(self, record: PodState) -> None:
         """Update the files of volumes from their ConfigMaps and Secrets, renew tokens, and enforce limits of disk."""
         pod = record.pod()
         if is_terminal(pod):
             return
         try:
-            await self._materials.prepare(pod, record.object())
-            why = await self._materials.overfull(pod, record.object())
-            why = why or await over_limit(pod, record.observed, self._runtime, self._materials)
+            await self._volume_manager.prepare_volumes(pod, record.object())
+            eviction_reason = await self._volume_manager.check_volume_limits(pod, record.object())
+            eviction_reason = eviction_reason or await check_storage_limits(
+                pod, record.observed, self._runtime, self._volume_manager
+            )
         except RuntimeFailure as failure:
             log.warning("volumes were not refreshed", pod=record.title, reason=failure.message)
             return
-        if why and not record.static:  # A static pod is not evicted, because nothing would replace it.
-            self._evict(record, Verdict(EVICTED, why, GRACE_SECONDS))
+        if eviction_reason and not record.static:  # A static pod is not evicted, because nothing would replace it.
+            self._evict(record, TerminationVerdict(EVICTED, eviction_reason, GRACE_SECONDS))
 
-    async def _relieve(self, records: list[Record]) -> None:
+    async def _relieve_pressure(self, records: list[PodState]) -> None:
         try:
-            found = await self._evictor.check(records)
+            eviction = await self._evictor.choose_eviction(records)
         except (RuntimeFailure, OSError) as failure:
             log.warning("the machine was not measured", node=self._node.config.name, reason=str(failure))
             return
-        if found is not None:
-            self._evict(*found)
+        if eviction is not None:
+            self._evict(*eviction)
         if self._evictor.pressure != self._node.pressure:
             self._node.pressure = self._evictor.pressure
             if self._node.uid:
-                await self._node.report()
+                await self._node.report_status()
 
-    async def _collect(self, images: ImageCollector) -> None:
+    async def _collect_images(self, images: ImageCollector) -> None:
         try:
             await images.collect()
         except (RuntimeFailure, OSError) as failure:

@@ -8,14 +8,14 @@ from typing import Protocol, runtime_checkable
 
 import msgspec
 
-from orchestrator.client.node_usage import ContainerUsage, MachineUsage, NodeStats, NodeUsage, PodUsage, Traffic
-from orchestrator.kubelet.dialing import Networks
+from orchestrator.client.node_usage import ContainerUsage, InterfaceStats, MachineUsage, NodeStats, NodeUsage, PodUsage
+from orchestrator.kubelet.dialing import NetworkNamespaceRuntime
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import PodFigures, Runtime
+from orchestrator.kubelet.runtime.runtime import PodMetrics, Runtime
 
 
 @runtime_checkable
-class Machines(Protocol):
+class MachineUsageRuntime(Protocol):
     """A runtime that can measure the machine of its node."""
 
     async def machine_usage(self) -> MachineUsage | None:
@@ -26,32 +26,38 @@ async def pod_usages(runtime: Runtime, uid: str = "") -> list[PodUsage]:
     """The usage of all pods, or only of the one with ``uid``. Pods that have ended are left out, and all of them while
     the runtime does not answer."""
     try:
-        figures = [one for one in await runtime.figures() if one.containers and uid in ("", one.uid)]
-        names = {pod.uid: (pod.namespace, pod.name) for pod in await runtime.pods()} if figures else {}
+        stats = [
+            pod_stats
+            for pod_stats in await runtime.collect_stats()
+            if pod_stats.containers and uid in ("", pod_stats.uid)
+        ]
+        names = {pod.uid: (pod.namespace, pod.name) for pod in await runtime.pods()} if stats else {}
     except RuntimeFailure:
         return []
-    return [_usage(one, *names[one.uid]) for one in figures if one.uid in names]
+    return [_to_pod_usage(pod_stats, *names[pod_stats.uid]) for pod_stats in stats if pod_stats.uid in names]
 
 
-def _usage(figures: PodFigures, namespace: str, name: str) -> PodUsage:
+def _to_pod_usage(stats: PodMetrics, namespace: str, name: str) -> PodUsage:
     containers = [
-        ContainerUsage(one.name, one.cpu_nanoseconds, one.memory_bytes, one.started_at, one.details)
-        for one in figures.containers
+        ContainerUsage(
+            container.name, container.cpu_nanoseconds, container.memory_bytes, container.started_at, container.details
+        )
+        for container in stats.containers
     ]
-    return PodUsage(namespace, name, figures.uid, containers)
+    return PodUsage(namespace, name, stats.uid, containers)
 
 
-async def node_usage(runtime: Runtime, node: str, now: float, asked: NodeStats) -> NodeUsage:
+async def node_usage(runtime: Runtime, node: str, now: float, request: NodeStats) -> NodeUsage:
     pods = await pod_usages(runtime)
-    if asked.traffic and isinstance(runtime, Networks):
+    if request.traffic and isinstance(runtime, NetworkNamespaceRuntime):
         pods = await asyncio.gather(*(_with_traffic(runtime, pod) for pod in pods))
-    containers = [one for pod in pods for one in pod.containers]
-    cpu = sum(one.cpu_nanoseconds for one in containers)
-    whole = await runtime.machine_usage() if asked.machine and isinstance(runtime, Machines) else None
-    return NodeUsage(node, now, cpu, sum(one.memory_bytes for one in containers), pods, whole)
+    containers = [container for pod in pods for container in pod.containers]
+    cpu = sum(container.cpu_nanoseconds for container in containers)
+    machine = await runtime.machine_usage() if request.machine and isinstance(runtime, MachineUsageRuntime) else None
+    return NodeUsage(node, now, cpu, sum(container.memory_bytes for container in containers), pods, machine)
 
 
-async def _with_traffic(runtime: Networks, pod: PodUsage) -> PodUsage:
+async def _with_traffic(runtime: NetworkNamespaceRuntime, pod: PodUsage) -> PodUsage:
     try:
         pid = await runtime.network_pid(pod.uid)
     except RuntimeFailure:
@@ -59,7 +65,7 @@ async def _with_traffic(runtime: Networks, pod: PodUsage) -> PodUsage:
     return pod if pid is None else msgspec.structs.replace(pod, traffic=await asyncio.to_thread(read_traffic, pid))
 
 
-def read_traffic(pid: int) -> tuple[Traffic, ...]:
+def read_traffic(pid: int) -> tuple[InterfaceStats, ...]:
     """The interfaces of the network of a process, but for loopback. Empty if that is the network of this machine."""
     try:
         if Path(f"/proc/{pid}/ns/net").readlink() == Path("/proc/self/ns/net").readlink():
@@ -68,9 +74,11 @@ def read_traffic(pid: int) -> tuple[Traffic, ...]:
     except OSError:
         return ()
     rows = {name.strip(): rest.split() for name, _, rest in (line.partition(":") for line in lines) if rest}
-    return tuple(_traffic(name, [int(word) for word in row]) for name, row in rows.items() if name != "lo")
+    return tuple(
+        _parse_traffic_row(name, [int(counter) for counter in row]) for name, row in rows.items() if name != "lo"
+    )
 
 
-def _traffic(name: str, row: list[int]) -> Traffic:
+def _parse_traffic_row(name: str, row: list[int]) -> InterfaceStats:
     """Parse an interface's row of counters: eight for received traffic, then eight for sent traffic."""
-    return Traffic(name, *row[:4], *row[8:12])
+    return InterfaceStats(name, *row[:4], *row[8:12])

@@ -6,51 +6,54 @@ import heapq
 from collections.abc import Callable
 
 from actors import Clock, Handle
-from orchestrator.kubelet.record import Record
+from orchestrator.kubelet.record import PodState
 
 MIN_SECONDS = 0.001
 """The shortest timer. Without it, rounding could fire a timer again and again just before its time."""
 
 
-class Wakes:
-    """Outdated entries stay in the heap and are skipped later: only a record's current ``wake_at`` counts."""
+class WakeQueue:
+    """A queue of pods by wake-up time.
 
-    __slots__ = ("_armed", "_clock", "_heap", "_timer", "_wake")
+    Outdated entries stay in the heap and are skipped later: only a record's current ``wake_at`` counts.
+    """
+
+    __slots__ = ("_armed_for", "_clock", "_heap", "_timer", "_wake")
 
     def __init__(self, clock: Clock, wake: Callable[[], object]) -> None:
         self._clock = clock
         self._wake = wake
         self._heap: list[tuple[float, str]] = []
-        self._armed: float | None = None
+        self._armed_for: float | None = None
         self._timer: Handle | None = None
 
-    def note(self, record: Record) -> None:
+    def schedule(self, record: PodState) -> None:
         if record.wake_at is not None:
             heapq.heappush(self._heap, (record.wake_at, record.uid))
-            self._arm()
+            self._arm_timer()
 
-    def due(self, records: dict[str, Record]) -> list[Record]:
+    def pop_due(self, records: dict[str, PodState]) -> list[PodState]:
         """The pods whose wake-up time has come. Arms the timer for the next."""
         now = self._clock.time()
-        self._armed = None
-        found: list[Record] = []
+        self._armed_for = None
+        due_records: list[PodState] = []
         while self._heap and self._heap[0][0] <= now:
-            at, uid = heapq.heappop(self._heap)
+            wake_at, uid = heapq.heappop(self._heap)
             record = records.get(uid)
-            if record is not None and record.wake_at == at:
+            if record is not None and record.wake_at == wake_at:
                 record.wake_at = None
-                found.append(record)
-        self._arm()
-        return found
+                due_records.append(record)
+        self._arm_timer()
+        return due_records
 
-    def _arm(self) -> None:
+    def _arm_timer(self) -> None:
         if not self._heap:
             return
-        at = self._heap[0][0]
-        if self._armed is None or at < self._armed:
+        earliest = self._heap[0][0]
+        if self._armed_for is None or earliest < self._armed_for:
             self.stop()
-            self._armed = at
-            self._timer = self._clock.call_later(max(at - self._clock.time(), MIN_SECONDS), self._wake)
+            self._armed_for = earliest
+            self._timer = self._clock.call_later(max(earliest - self._clock.time(), MIN_SECONDS), self._wake)
 
     def stop(self) -> None:
         """Cancel the timer."""

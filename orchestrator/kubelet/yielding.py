@@ -6,11 +6,11 @@ from typing import Any, Protocol
 
 from orchestrator.kubelet.kubelet import Kubelet
 from orchestrator.kubelet.pod import decode_uid
-from orchestrator.kubelet.record import Record
+from orchestrator.kubelet.record import PodState
 
 
-class Claims(Protocol):
-    """What follows Stages."""
+class StageOwnership(Protocol):
+    """The pods and nodes that KWOK Stages control."""
 
     @property
     def pods(self) -> object | None:
@@ -19,25 +19,25 @@ class Claims(Protocol):
     @property
     def nodes(self) -> set[str]: ...
 
-    def takes(self, uid: str, parts: tuple[bytes, bytes, bytes]) -> bool: ...
+    def try_claim_pod(self, uid: str, parts: tuple[bytes, bytes, bytes]) -> bool: ...
 
 
-class YieldingKubelet(Kubelet):
-    def __init__(self, claims: Claims, *args: Any, **options: Any) -> None:
+class KwokAwareKubelet(Kubelet):
+    def __init__(self, stages: StageOwnership, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
-        self._claims = claims
+        self._stages = stages
 
-    def _put(self, metadata: bytes, status: bytes, rest: bytes, revision: int) -> Record | None:
-        if self._claims.pods is None:
-            return super()._put(metadata, status, rest, revision)
+    def _store_pod(self, metadata: bytes, status: bytes, rest: bytes, revision: int) -> PodState | None:
+        if self._stages.pods is None:
+            return super()._store_pod(metadata, status, rest, revision)
         uid = decode_uid(metadata)
-        if not self._claims.takes(uid, (metadata, status, rest)):
-            return super()._put(metadata, status, rest, revision)
+        if not self._stages.try_claim_pod(uid, (metadata, status, rest)):
+            return super()._store_pod(metadata, status, rest, revision)
         record = self._records.get(uid)
         if record is not None:
             record.observed.gone = True  # This stops the pod's containers and the writes of its status.
         return record
 
-    async def _report(self) -> None:
-        if self._config.name not in self._claims.nodes or not self._node.uid:
-            await super()._report()
+    async def _report_node_status(self) -> None:
+        if self._config.name not in self._stages.nodes or not self._node.uid:
+            await super()._report_node_status()

@@ -18,8 +18,8 @@ OLDEST_GENERATION = 2
 """Passes over this generation are never skipped: they almost always come from an explicit ``gc.collect()``."""
 
 
-class PassSkipper:
-    """Skips a collector pass by freezing the new objects; ``rest`` moves them to the oldest generation.
+class GcPassSkipper:
+    """Skips a collector pass by freezing the new objects; ``stop_skipping`` moves them to the oldest generation.
 
     Garbage in reference cycles is therefore found late: at most ``SKIPPED_PASSES`` passes, or after the burst.
     """
@@ -27,28 +27,28 @@ class PassSkipper:
     def __init__(self, freeze: Callable[[], None] = gc.freeze, unfreeze: Callable[[], None] = gc.unfreeze) -> None:
         self._freeze = freeze
         self._unfreeze = unfreeze
-        self._left = 0
+        self._passes_to_skip = 0
         """Passes still to skip."""
         self._skipping = False
 
-    def begin(self) -> None:
-        """Register ``observe`` with the collector for the life of the process. A second call does nothing."""
-        if self.observe not in gc.callbacks:
-            gc.callbacks.append(self.observe)
+    def install(self) -> None:
+        """Register ``on_gc_pass`` with the collector for the life of the process. A second call does nothing."""
+        if self.on_gc_pass not in gc.callbacks:
+            gc.callbacks.append(self.on_gc_pass)
 
-    def rest(self) -> None:
+    def stop_skipping(self) -> None:
         """Stop skipping passes and unfreeze the objects, because the burst is over."""
-        self._left = 0
+        self._passes_to_skip = 0
         self._unfreeze()
 
-    def observe(self, phase: str, info: dict[str, Any]) -> None:
+    def on_gc_pass(self, phase: str, info: dict[str, Any]) -> None:
         """CPython calls this before and after each pass."""
         if info["generation"] == OLDEST_GENERATION:
             return
         if phase == "start":
-            self._skipping = self._left > 0
+            self._skipping = self._passes_to_skip > 0
             if self._skipping:
-                self._left -= 1
+                self._passes_to_skip -= 1
                 self._freeze()
         elif not self._skipping:
-            self._left = SKIPPED_PASSES if info["collected"] < WORTHWHILE_OBJECTS else 0
+            self._passes_to_skip = SKIPPED_PASSES if info["collected"] < WORTHWHILE_OBJECTS else 0

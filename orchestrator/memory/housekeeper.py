@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 
 from actors import Actor, Tell
-from orchestrator.memory.policy import DEDICATED, Dedicated, InThread
+from orchestrator.memory.policy import DEDICATED, DedicatedMemoryPolicy, ThreadRunner
 
 CHECK_SECONDS = 5.0
 """Between two measurements."""
@@ -17,11 +17,11 @@ IDLE_SHARE = 0.25
 use a tenth."""
 
 
-class Check(Tell, wire_name="orchestrator.memory.housekeeper.Check"):
+class MeasureCpu(Tell, wire_name="orchestrator.memory.housekeeper.Check"):
     """Measure the CPU time of the last interval."""
 
 
-class Housekeeper(Actor):
+class MemoryHousekeeper(Actor):
     """Tells ``policy`` when the process is idle, and when its heap may have grown.
 
     ``cpu`` returns the CPU seconds that the process has used; ``in_thread`` runs blocking functions (default: in a
@@ -31,34 +31,34 @@ class Housekeeper(Actor):
     def __init__(
         self,
         cpu: Callable[[], float] = time.process_time,
-        in_thread: InThread | None = None,
-        policy: Dedicated = DEDICATED,
+        in_thread: ThreadRunner | None = None,
+        policy: DedicatedMemoryPolicy = DEDICATED,
     ) -> None:
-        self._cpu = cpu
+        self._cpu_time = cpu
         self._in_thread = in_thread or self._run_in_thread
         self._policy = policy
-        self._used = 0.0
-        self._share = 0.0
+        self._cpu_seconds = 0.0
+        self._cpu_share = 0.0
         """The CPU use in the last interval, as a share of one core."""
         self._after_burst = True
         """Whether a burst has occurred since the process was last idle. The start of the process counts as a burst."""
 
     async def start(self) -> None:
-        self._used = self._cpu()
-        self.context.send_every(CHECK_SECONDS, Check())
+        self._cpu_seconds = self._cpu_time()
+        self.context.send_every(CHECK_SECONDS, MeasureCpu())
 
-    async def receive(self, message: Check) -> None:
-        before, self._used = self._used, self._cpu()
-        earlier, share = self._share, (self._used - before) / CHECK_SECONDS
-        self._share = share
-        self._after_burst |= earlier + share > BURST_SHARE
+    async def receive(self, message: MeasureCpu) -> None:
+        previous_seconds, self._cpu_seconds = self._cpu_seconds, self._cpu_time()
+        previous_share, share = self._cpu_share, (self._cpu_seconds - previous_seconds) / CHECK_SECONDS
+        self._cpu_share = share
+        self._after_burst |= previous_share + share > BURST_SHARE
         if share <= IDLE_SHARE:
             after_burst = self._after_burst
             if after_burst:
                 self._after_burst = False
-                self._share = 0.0
-            await self._policy.idle(self._in_thread, after_burst=after_burst)
-        await self._policy.grown(self._in_thread)
+                self._cpu_share = 0.0
+            await self._policy.release_memory(self._in_thread, after_burst=after_burst)
+        await self._policy.merge_large_pages(self._in_thread)
 
     async def _run_in_thread(self, work: Callable[[], object]) -> None:
         await self.context.blocking(work)

@@ -15,11 +15,11 @@ from mmap import PAGESIZE
 from pathlib import Path
 from typing import Any
 
-LARGE_BYTES = 2 << 20
+LARGE_PAGE_BYTES = 2 << 20
 MIN_BYTES = 48 << 20
 """Resident memory below which nothing is merged. Even a small cluster's process is larger, and merging saves it a tenth
 of the time of a rollout of 1,000 pods."""
-GROWN_BYTES = 16 << 20
+GROWTH_BYTES = 16 << 20
 """Growth since the last merge after which another is useful. A heap that grew this much since the last check is still
 growing, and merging would delay its next requests for memory."""
 MAX_PAGES = 128
@@ -29,77 +29,79 @@ FULL_SHARE = 0.95
 
 MADV_COLLAPSE = 25
 """Advice of ``madvise`` in Linux 6.1 and later."""
-OURS = Path("/proc/self")
+PROC_SELF = Path("/proc/self")
 
 
 class LargePages:
     """The large pages of this process. Where the system has none, its methods do nothing."""
 
     def __init__(self) -> None:
-        self._asked: set[int] = set()
+        self._attempted: set[int] = set()
         """The addresses of the ranges that the kernel has merged into large pages, or has refused to merge."""
-        self._joined_bytes = MIN_BYTES
-        self._seen_bytes = 0
+        self._bytes_at_last_merge = MIN_BYTES
+        self._bytes_at_last_check = 0
         self._libc: Any = None
-        if (OURS / "maps").exists():
+        if (PROC_SELF / "maps").exists():
             self._libc = ctypes.CDLL(None, use_errno=True)
             self._libc.madvise.argtypes = (ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int)
             self._libc.mincore.argtypes = (ctypes.c_void_p, ctypes.c_size_t, ctypes.c_char_p)
 
-    def due(self) -> bool:
+    def is_merge_due(self) -> bool:
         """Whether the process has grown since the last complete merge and has stopped growing. Call it regularly."""
         if self._libc is None:
             return False
-        before, self._seen_bytes = self._seen_bytes, resident_bytes()
-        return self._joined_bytes + GROWN_BYTES <= self._seen_bytes < before + GROWN_BYTES
+        previous_bytes, self._bytes_at_last_check = self._bytes_at_last_check, resident_bytes()
+        return self._bytes_at_last_merge + GROWTH_BYTES <= self._bytes_at_last_check < previous_bytes + GROWTH_BYTES
 
-    def join(self) -> int:
+    def merge(self) -> int:
         """Merge up to ``MAX_PAGES`` and return how many were tried. Blocks: call it in a thread.
 
         Older kernels refuse, as do those with large pages switched off; then the heap stays as it is.
         """
-        found = list(islice(self._full(), MAX_PAGES))
-        for first, pages in _runs(found):
-            self._libc.madvise(first, pages * LARGE_BYTES, MADV_COLLAPSE)
-        self._asked.update(found)
-        if len(found) < MAX_PAGES:
-            self._joined_bytes = max(resident_bytes(), MIN_BYTES)
-        return len(found)
+        addresses = list(islice(self._find_mergeable_ranges(), MAX_PAGES))
+        for first, pages in _group_adjacent_pages(addresses):
+            self._libc.madvise(first, pages * LARGE_PAGE_BYTES, MADV_COLLAPSE)
+        self._attempted.update(addresses)
+        if len(addresses) < MAX_PAGES:
+            self._bytes_at_last_merge = max(resident_bytes(), MIN_BYTES)
+        return len(addresses)
 
-    def forget(self) -> None:
+    def clear_caches(self) -> None:
         """Forget which addresses were merged. Call it after free pages were returned to the kernel."""
-        self._asked.clear()
-        self._joined_bytes = MIN_BYTES
+        self._attempted.clear()
+        self._bytes_at_last_merge = MIN_BYTES
 
-    def _full(self) -> Iterator[int]:
+    def _find_mergeable_ranges(self) -> Iterator[int]:
         """Addresses of ranges that can be merged, in order."""
-        used = ctypes.create_string_buffer(LARGE_BYTES // PAGESIZE)
-        for start, end in _heap():
-            for address in range(-(-start // LARGE_BYTES) * LARGE_BYTES, end - LARGE_BYTES + 1, LARGE_BYTES):
-                if address in self._asked or self._libc.mincore(address, LARGE_BYTES, used) != 0:
+        used = ctypes.create_string_buffer(LARGE_PAGE_BYTES // PAGESIZE)
+        for start, end in _read_heap_ranges():
+            for address in range(
+                -(-start // LARGE_PAGE_BYTES) * LARGE_PAGE_BYTES, end - LARGE_PAGE_BYTES + 1, LARGE_PAGE_BYTES
+            ):
+                if address in self._attempted or self._libc.mincore(address, LARGE_PAGE_BYTES, used) != 0:
                     continue
                 if sum(used.raw) >= FULL_SHARE * len(used.raw):
                     yield address
 
 
-def _heap() -> list[tuple[int, int]]:
+def _read_heap_ranges() -> list[tuple[int, int]]:
     """Address ranges of the process's private, writable, anonymous memory."""
-    found = []
-    for line in (OURS / "maps").read_text().splitlines():
+    ranges = []
+    for line in (PROC_SELF / "maps").read_text().splitlines():
         span, access, _, _, inode, *name = line.split(maxsplit=5)
         if access == "rw-p" and inode == "0" and (not name or name[0] == "[heap]"):
             start, end = span.split("-")
-            found.append((int(start, 16), int(end, 16)))
-    return found
+            ranges.append((int(start, 16), int(end, 16)))
+    return ranges
 
 
-def _runs(addresses: list[int]) -> Iterator[tuple[int, int]]:
+def _group_adjacent_pages(addresses: list[int]) -> Iterator[tuple[int, int]]:
     """Groups adjacent pages: the first address and the number of pages of each run."""
-    for _, group in groupby(enumerate(addresses), key=lambda each: each[1] - each[0] * LARGE_BYTES):
+    for _, group in groupby(enumerate(addresses), key=lambda indexed: indexed[1] - indexed[0] * LARGE_PAGE_BYTES):
         run = [address for _, address in group]
         yield run[0], len(run)
 
 
 def resident_bytes() -> int:
     """Resident memory of this process."""
-    return int((OURS / "statm").read_text().split()[1]) * PAGESIZE
+    return int((PROC_SELF / "statm").read_text().split()[1]) * PAGESIZE

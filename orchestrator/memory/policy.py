@@ -1,4 +1,4 @@
-"""The memory policy of a process: ``busy`` when a burst of work begins, ``idle`` when the process rests.
+"""The memory policy of a process: what it does when a burst of work begins and when it becomes idle.
 
 A burst creates objects by the million, and few of them become garbage. With CPython's defaults the garbage collector
 examines them again and again: this takes a third of a busy cluster's time, and a seventh of the time of a cluster in
@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING
 
 from orchestrator.apimachinery import interned
 from orchestrator.memory import allocator
-from orchestrator.memory.collector import PassSkipper
+from orchestrator.memory.collector import GcPassSkipper
 
 if TYPE_CHECKING:
     from orchestrator.memory.large_pages import LargePages
 
-InThread = Callable[[Callable[[], object]], Awaitable[object]]
+ThreadRunner = Callable[[Callable[[], object]], Awaitable[object]]
 """Runs a blocking function in a thread."""
 
 DEDICATED_THRESHOLDS = 200_000, 20, 100
@@ -31,11 +31,11 @@ CPYTHON_THRESHOLDS = ((700, 10, 10), (2000, 10, 10), (2000, 10, 0))
 """The default garbage collector thresholds of the supported Python versions."""
 
 
-class Dedicated:
+class DedicatedMemoryPolicy:
     """The policy of a process that runs a cluster and little else: the daemon, its workers, a member of the store."""
 
-    def __init__(self, skipper: PassSkipper | None = None, pages: LargePages | None = None) -> None:
-        self.skipper = skipper or PassSkipper()
+    def __init__(self, skipper: GcPassSkipper | None = None, pages: LargePages | None = None) -> None:
+        self.skipper = skipper or GcPassSkipper()
         self._pages = pages
 
     @cached_property
@@ -45,56 +45,56 @@ class Dedicated:
 
         return self._pages or LargePages()
 
-    def busy(self) -> None:
+    def prepare_for_bursts(self) -> None:
         """Prepare for bursts. Called once, when the process starts: later bursts come unannounced."""
         gc.set_threshold(*DEDICATED_THRESHOLDS)
-        self.skipper.begin()
-        allocator.limit()
+        self.skipper.install()
+        allocator.configure_malloc()
 
-    async def idle(self, in_thread: InThread, *, after_burst: bool) -> None:
+    async def release_memory(self, in_thread: ThreadRunner, *, after_burst: bool) -> None:
         """Release memory.
 
         Called every few seconds while the process is idle; ``after_burst`` marks the first such call.
         """
-        self.skipper.rest()
-        interned.forget()  # The interned parts of earlier heartbeats are never looked up again.
+        self.skipper.stop_skipping()
+        interned.clear_intern_caches()  # The interned parts of earlier heartbeats are never looked up again.
         if after_burst:
-            await in_thread(allocator.trim)
-            self.pages.forget()
+            await in_thread(allocator.trim_heap)
+            self.pages.clear_caches()
 
-    async def grown(self, in_thread: InThread) -> None:
+    async def merge_large_pages(self, in_thread: ThreadRunner) -> None:
         """Called every few seconds: moves a heap that has grown to large pages."""
-        if self.pages.due():
-            await in_thread(self.pages.join)
+        if self.pages.is_merge_due():
+            await in_thread(self.pages.merge)
 
 
-class Embedded:
+class EmbeddedMemoryPolicy:
     """The policy of a process that belongs to an embedder or a test session: the collector runs less often.
 
-    Calls of ``busy`` are counted, and the last ``idle`` restores the thresholds. Thresholds that the program has set
-    itself stay.
+    Calls of ``raise_thresholds`` are counted, and the last ``restore_thresholds`` restores the thresholds. Thresholds
+    that the program has set itself stay.
     """
 
     def __init__(self) -> None:
-        self._count = 0
-        self._before = CPYTHON_THRESHOLDS[0]
+        self._active_users = 0
+        self._original_thresholds = CPYTHON_THRESHOLDS[0]
 
-    def busy(self) -> None:
+    def raise_thresholds(self) -> None:
         """Make the collector run less often.
 
         Called when a cluster in virtual time starts or a test session imports modules.
         """
-        self._count += 1
-        if self._count == 1 and gc.get_threshold() in CPYTHON_THRESHOLDS:
-            self._before = gc.get_threshold()
+        self._active_users += 1
+        if self._active_users == 1 and gc.get_threshold() in CPYTHON_THRESHOLDS:
+            self._original_thresholds = gc.get_threshold()
             gc.set_threshold(*EMBEDDED_THRESHOLDS)
 
-    def idle(self) -> None:
-        """Undo one call of ``busy``."""
-        self._count -= 1
-        if self._count == 0 and gc.get_threshold() == EMBEDDED_THRESHOLDS:
-            gc.set_threshold(*self._before)
+    def restore_thresholds(self) -> None:
+        """Undo one call of ``raise_thresholds``."""
+        self._active_users -= 1
+        if self._active_users == 0 and gc.get_threshold() == EMBEDDED_THRESHOLDS:
+            gc.set_threshold(*self._original_thresholds)
 
 
-DEDICATED = Dedicated()
-EMBEDDED = Embedded()
+DEDICATED = DedicatedMemoryPolicy()
+EMBEDDED = EmbeddedMemoryPolicy()

@@ -1,15 +1,15 @@
 """The Service proxy: forwards connections to a Service's address and port to one of its ready endpoints.
 
-One ``Proxy`` actor per node or daemon owns the listeners; ``orchestrator/composition`` starts it. May import
+One ``ServiceProxy`` actor per node or daemon owns the listeners; ``orchestrator/composition`` starts it. May import
 ``actors``, ``apimachinery``, ``api`` and ``client``.
 
 | module, in reading order | contents |
 |---|---|
 | ``candidates`` | pure: the endpoints in the EndpointSlices of a Service |
-| ``nearness`` | pure: which of them serve the clients of which node |
+| ``topology`` | pure: which of them serve the clients of which node |
 | ``sources`` | pure: which clients a load balancer's addresses are open to |
-| ``portals`` | pure: the portals of a Service: addresses and ports to connect to, each with its endpoints |
-| ``plan`` | pure: which portals to open, close and update |
+| ``service_ports`` | pure: the service ports of a Service: addresses and ports to connect to, each with its endpoints |
+| ``plan`` | pure: which service ports to open, close and update |
 | ``balancer`` | chooses the endpoint for a new connection |
 | ``dataplane`` | the interface that executes a plan, with a simulated implementation |
 | ``userspace``, ``tcp``, ``udp`` | the implementation with asyncio forwarders |

@@ -14,7 +14,7 @@ from collections.abc import Collection
 from functools import lru_cache
 from typing import Any, Protocol
 
-from orchestrator.apimachinery.addresses import networks_of
+from orchestrator.apimachinery.addresses import parse_networks
 
 LOOPBACK_RANGE = "127.96.0.0/12"
 ROUTED_RANGE = "10.96.0.0/12"
@@ -22,20 +22,20 @@ LOCAL_TABLE = 255
 LOCAL_ROUTE = 2
 """RTN_LOCAL"""
 HOST_SCOPE = 254
-PROTOCOL = 193
+ROUTE_PROTOCOL = 193
 """A number that no routing daemon uses. It marks the routes of Services."""
-REMEMBERED = 16_384
-"""The number of results that ``is_outside`` caches."""
+CACHE_SIZE = 16_384
+"""The number of results that ``is_outside_range`` caches."""
 
 
 class ServiceAddresses(Protocol):
     cidr: str
 
     async def prepare(self) -> None:
-        """Make the range reachable and remove leftovers of an earlier run. Raises ``OSError`` if not permitted."""
+        """Make the range reachable and remove the routes of an earlier run. Raises ``OSError`` if not permitted."""
         ...
 
-    async def include(self, addresses: Collection[str]) -> None:
+    async def set_extra_addresses(self, addresses: Collection[str]) -> None:
         """Set the addresses outside the range that must be reachable too. Raises ``OSError`` if not permitted."""
         ...
 
@@ -51,7 +51,7 @@ class LoopbackAddresses:
     async def prepare(self) -> None:
         return None
 
-    async def include(self, addresses: Collection[str]) -> None:
+    async def set_extra_addresses(self, addresses: Collection[str]) -> None:
         return None
 
     async def release(self) -> None:
@@ -59,71 +59,74 @@ class LoopbackAddresses:
 
 
 class RoutedAddresses:
-    """``ip route add local CIDR dev lo table local metric NUMBER``, for a daemon with CAP_NET_ADMIN. ``cidr`` may have
-    two ranges, with a comma.
+    """Makes a Service range local with a route, for a daemon with CAP_NET_ADMIN.
 
-    The number is derived from ``owner`` (the data directory). Daemons that serve the same range have a route each, so
-    one that stops does not take the range from the others.
+    The route is ``ip route add local CIDR dev lo table local metric NUMBER``. ``cidr`` may have two ranges, separated
+    by a comma. The number is derived from ``owner`` (the data directory). Daemons that serve the same range have a
+    route each, so a daemon that stops does not take the range from the others.
     """
 
     def __init__(self, cidr: str = ROUTED_RANGE, owner: str = "") -> None:
         self.cidr = cidr
-        self._number = int.from_bytes(hashlib.sha256(owner.encode()).digest()[:4], "big")
+        self._metric = int.from_bytes(hashlib.sha256(owner.encode()).digest()[:4], "big")
 
     async def prepare(self) -> None:
-        await asyncio.to_thread(self._replace, *self._ranges())
+        await asyncio.to_thread(self._replace_routes, *self._list_ranges())
 
-    async def include(self, addresses: Collection[str]) -> None:
+    async def set_extra_addresses(self, addresses: Collection[str]) -> None:
         # Each address gets its own route, because the range of a ServiceCIDR may include addresses of other machines.
-        single = (str(ipaddress.ip_network(address)) for address in addresses)
-        await asyncio.to_thread(self._replace, *self._ranges(), *single)
+        host_routes = (str(ipaddress.ip_network(address)) for address in addresses)
+        await asyncio.to_thread(self._replace_routes, *self._list_ranges(), *host_routes)
 
-    def _ranges(self) -> list[str]:
-        return [str(network) for network in networks_of(self.cidr)]
+    def _list_ranges(self) -> list[str]:
+        return [str(network) for network in parse_networks(self.cidr)]
 
     async def release(self) -> None:
-        await asyncio.to_thread(self._replace)
+        await asyncio.to_thread(self._replace_routes)
 
-    def _replace(self, *destinations: str) -> None:
+    def _replace_routes(self, *destinations: str) -> None:
         """Replace the local routes. Call it in a thread, because pyroute2 runs its own event loop."""
         from pyroute2 import IPRoute
         from pyroute2.netlink.exceptions import NetlinkError
 
         try:
             with IPRoute() as netlink:
-                replace_routes(netlink, PROTOCOL, self._number, *destinations)
+                replace_routes(netlink, ROUTE_PROTOCOL, self._metric, *destinations)
         except NetlinkError as error:
             raise OSError(error.code, f"route of {self.cidr}: {error}") from error
 
 
-@lru_cache(REMEMBERED)
-def is_outside(address: str, cidr: str) -> bool:
+@lru_cache(CACHE_SIZE)
+def is_outside_range(address: str, cidr: str) -> bool:
     """Whether an address is outside the range of its IP family. False for ``None``, a headless Service's ClusterIP."""
     version = 6 if ":" in address else 4 if "." in address else 0
-    own = [network for network in networks_of(cidr) if network.version == version]
-    return bool(own) and ipaddress.ip_address(address) not in own[0]
+    family_networks = [network for network in parse_networks(cidr) if network.version == version]
+    return bool(family_networks) and ipaddress.ip_address(address) not in family_networks[0]
 
 
-def replace_routes(netlink: Any, protocol: int, number: int, *destinations: str) -> None:
+def replace_routes(netlink: Any, protocol: int, metric: int, *destinations: str) -> None:
     """Make these the only local routes with this protocol and metric."""
-    held = own_routes(netlink, protocol, number)
-    for verb, changed in (("del", set(held).difference(destinations)), ("add", set(destinations).difference(held))):
+    existing = list_own_routes(netlink, protocol, metric)
+    for verb, changed in (
+        ("del", set(existing).difference(destinations)),
+        ("add", set(destinations).difference(existing)),
+    ):
         for destination in sorted(changed):
-            netlink.route(verb, **local_route(netlink, destination, protocol, number))
+            netlink.route(verb, **build_local_route(netlink, destination, protocol, metric))
 
 
-def own_routes(netlink: Any, protocol: int, number: int) -> list[str]:
+def list_own_routes(netlink: Any, protocol: int, metric: int) -> list[str]:
     """The destinations of the local routes with this protocol and metric."""
-    found = {  # removes duplicates: a kernel without IPv6 returns the same routes for both families
+    destinations = {  # removes duplicates: a kernel without IPv6 returns the same routes for both families
         f"{route.get_attr('RTA_DST')}/{route['dst_len']}": None
         for family in (socket.AF_INET, socket.AF_INET6)
         for route in netlink.get_routes(family=family, table=LOCAL_TABLE)
-        if route["proto"] == protocol and route.get_attr("RTA_PRIORITY") == number
+        if route["proto"] == protocol and route.get_attr("RTA_PRIORITY") == metric
     }
-    return list(found)
+    return list(destinations)
 
 
-def local_route(netlink: Any, destination: str, protocol: int, number: int) -> dict[str, Any]:
+def build_local_route(netlink: Any, destination: str, protocol: int, metric: int) -> dict[str, Any]:
     """The arguments of a route that makes ``destination`` local, for pyroute2."""
     return {
         "dst": destination,
@@ -132,5 +135,5 @@ def local_route(netlink: Any, destination: str, protocol: int, number: int) -> d
         "type": LOCAL_ROUTE,
         "scope": HOST_SCOPE,
         "proto": protocol,
-        "priority": number,
+        "priority": metric,
     }

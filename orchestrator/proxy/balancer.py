@@ -6,47 +6,54 @@ import random
 from collections import OrderedDict
 from collections.abc import Container
 
-from orchestrator.proxy.portals import Endpoint, Portal
-from orchestrator.proxy.sources import admits
+from orchestrator.proxy.portals import Endpoint, ServicePort
+from orchestrator.proxy.sources import is_client_allowed
 
 MAX_CLIENTS = 8192
 """The maximum number of clients with session affinity per Service port. The least recently seen client is dropped."""
 
 
-class Balancer:
-    """The round-robin position and the session affinity of one portal (an address and port of a Service)."""
+class EndpointBalancer:
+    """The round-robin position and the session affinity of one service port."""
 
-    def __init__(self, portal: Portal, random_: random.Random) -> None:
-        self.portal = portal
-        self._turn = random_.randrange(1 << 16)
+    def __init__(self, service_port: ServicePort, random_: random.Random) -> None:
+        self.service_port = service_port
+        self._next_index = random_.randrange(1 << 16)
         self._clients: OrderedDict[str, tuple[Endpoint, float]] = OrderedDict()
 
-    def pick(self, client: str, now: float, tried: Container[Endpoint] = ()) -> Endpoint | None:
+    def pick_endpoint(self, client: str, now: float, tried: Container[Endpoint] = ()) -> Endpoint | None:
         """The next endpoint that is not in ``tried``; None if there is none, or none for this client."""
-        if not admits(self.portal.sources, client):
+        if not is_client_allowed(self.service_port.source_ranges, client):
             return None
-        seconds = self.portal.affinity_seconds
-        if self.portal.translated:
-            own = next((one for one in self.portal.endpoints if one.address == client and one not in tried), None)
-            if own is not None:
-                return own
+        seconds = self.service_port.affinity_seconds
+        if self.service_port.uses_dnat:
+            hairpin_endpoint = next(
+                (
+                    endpoint
+                    for endpoint in self.service_port.endpoints
+                    if endpoint.address == client and endpoint not in tried
+                ),
+                None,
+            )
+            if hairpin_endpoint is not None:
+                return hairpin_endpoint
         if seconds:
-            held = self._clients.get(client)
+            affinity = self._clients.get(client)
             if (
-                held is not None
-                and now - held[1] < seconds
-                and held[0] not in tried
-                and held[0] in self.portal.endpoints
+                affinity is not None
+                and now - affinity[1] < seconds
+                and affinity[0] not in tried
+                and affinity[0] in self.service_port.endpoints
             ):
-                return self._remember(client, held[0], now)
-        left = [endpoint for endpoint in self.portal.endpoints if endpoint not in tried]
-        if not left:
+                return self._record_affinity(client, affinity[0], now)
+        untried = [endpoint for endpoint in self.service_port.endpoints if endpoint not in tried]
+        if not untried:
             return None
-        self._turn += 1
-        chosen = left[self._turn % len(left)]
-        return self._remember(client, chosen, now) if seconds else chosen
+        self._next_index += 1
+        chosen = untried[self._next_index % len(untried)]
+        return self._record_affinity(client, chosen, now) if seconds else chosen
 
-    def _remember(self, client: str, endpoint: Endpoint, now: float) -> Endpoint:
+    def _record_affinity(self, client: str, endpoint: Endpoint, now: float) -> Endpoint:
         self._clients[client] = (endpoint, now)
         self._clients.move_to_end(client)
         if len(self._clients) > MAX_CLIENTS:

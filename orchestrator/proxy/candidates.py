@@ -17,7 +17,7 @@ class Endpoint:
     """Whether the address is that of a pod, and not one that a user has entered."""
 
 
-class Candidate(NamedTuple):
+class CandidateEndpoint(NamedTuple):
     """An endpoint that may get connections. ``ready`` False: its pod is terminating, and it is used only if none is
     ready."""
 
@@ -28,12 +28,14 @@ class Candidate(NamedTuple):
     """The zones and nodes whose clients should use the endpoint; empty: all."""
 
 
-def candidates(slices: Sequence[Object], port_name: str) -> list[Candidate]:
+def list_candidates(slices: Sequence[Object], port_name: str) -> list[CandidateEndpoint]:
     """The endpoints in ``slices`` that serve the port ``port_name``."""
-    found: list[Candidate] = []
-    for each in slices:
-        numbers = [p["port"] for p in each.get("ports") or () if p.get("name", "") == port_name and p.get("port")]
-        for endpoint in each.get("endpoints") or ():
+    candidates: list[CandidateEndpoint] = []
+    for endpoint_slice in slices:
+        numbers = [
+            p["port"] for p in endpoint_slice.get("ports") or () if p.get("name", "") == port_name and p.get("port")
+        ]
+        for endpoint in endpoint_slice.get("endpoints") or ():
             conditions = endpoint.get("conditions") or {}
             ready = conditions.get("ready") is not False
             if not ready and not (conditions.get("serving") and conditions.get("terminating")):
@@ -41,14 +43,16 @@ def candidates(slices: Sequence[Object], port_name: str) -> list[Candidate]:
             pod = (endpoint.get("targetRef") or {}).get("kind") == "Pod"
             node, hints = endpoint.get("nodeName") or "", endpoint.get("hints") or {}
             for number in numbers:
-                found.append(Candidate(Endpoint(endpoint["addresses"][0], number, pod), ready, node, hints))
-    return found
+                candidates.append(
+                    CandidateEndpoint(Endpoint(endpoint["addresses"][0], number, pod), ready, node, hints)
+                )
+    return candidates
 
 
-def usable(found: Iterable[Candidate]) -> tuple[Endpoint, ...]:
+def select_usable_endpoints(candidates: Iterable[CandidateEndpoint]) -> tuple[Endpoint, ...]:
     """The ready endpoints, sorted. If none is ready: the terminating ones."""
     ready: set[Endpoint] = set()
-    leaving: set[Endpoint] = set()
-    for one in found:
-        (ready if one.ready else leaving).add(one.endpoint)
-    return tuple(sorted(ready or leaving))
+    terminating: set[Endpoint] = set()
+    for candidate in candidates:
+        (ready if candidate.ready else terminating).add(candidate.endpoint)
+    return tuple(sorted(ready or terminating))

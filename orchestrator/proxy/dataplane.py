@@ -5,15 +5,15 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Protocol
 
-from orchestrator.proxy.plan import Plan
-from orchestrator.proxy.portals import Front, Portal
+from orchestrator.proxy.plan import DataplanePlan
+from orchestrator.proxy.portals import Frontend, ServicePort
 
 
 @dataclass(frozen=True, slots=True)
-class Failure:
-    """A portal (an address and port of a Service) that could not be opened. Other portals are not affected."""
+class ListenFailure:
+    """A service port that could not be opened. Other service ports are not affected."""
 
-    portal: Portal
+    service_port: ServicePort
     reason: str
     errno: int = 0
 
@@ -29,43 +29,44 @@ class DataplaneStatistics:
 
 
 class Dataplane(Protocol):
-    async def apply(self, plan: Plan) -> list[Failure]:
-        """Execute the plan. Portals that failed are missing from ``observed``."""
+    async def apply(self, plan: DataplanePlan) -> list[ListenFailure]:
+        """Execute the plan. Service ports that failed are missing from ``list_open_ports``."""
         ...
 
-    def observed(self) -> dict[Front, Portal]: ...
+    def list_open_ports(self) -> dict[Frontend, ServicePort]: ...
 
     async def close(self) -> None: ...
 
-    def statistics(self) -> DataplaneStatistics: ...
+    def get_statistics(self) -> DataplaneStatistics: ...
 
 
 class SimulatedDataplane:
-    """Records what it would serve without listening. ``taken``: addresses and ports that fail to open, and why."""
+    """Records what it would serve without listening. ``unavailable``: addresses and ports that fail to open, and
+    why."""
 
     def __init__(self) -> None:
-        self.portals: dict[Front, Portal] = {}
-        self.taken: dict[Front, str | OSError] = {}
+        self.service_ports: dict[Frontend, ServicePort] = {}
+        self.unavailable: dict[Frontend, str | OSError] = {}
 
-    async def apply(self, plan: Plan) -> list[Failure]:
-        failures: list[Failure] = []
-        for front in plan.close:
-            del self.portals[front]
-        for portal in plan.open:
-            if portal.front in self.taken:
-                why = self.taken[portal.front]
-                failures.append(Failure(portal, str(why), getattr(why, "errno", 0)))
+    async def apply(self, plan: DataplanePlan) -> list[ListenFailure]:
+        failures: list[ListenFailure] = []
+        for frontend in plan.close:
+            del self.service_ports[frontend]
+        for service_port in plan.open:
+            if service_port.frontend in self.unavailable:
+                error = self.unavailable[service_port.frontend]
+                failures.append(ListenFailure(service_port, str(error), getattr(error, "errno", 0)))
             else:
-                self.portals[portal.front] = portal
-        for portal in plan.update:
-            self.portals[portal.front] = portal
+                self.service_ports[service_port.frontend] = service_port
+        for service_port in plan.update:
+            self.service_ports[service_port.frontend] = service_port
         return failures
 
-    def observed(self) -> dict[Front, Portal]:
-        return dict(self.portals)
+    def list_open_ports(self) -> dict[Frontend, ServicePort]:
+        return dict(self.service_ports)
 
     async def close(self) -> None:
-        self.portals.clear()
+        self.service_ports.clear()
 
-    def statistics(self) -> DataplaneStatistics:
-        return DataplaneStatistics(len(self.portals), 0, 0, 0)
+    def get_statistics(self) -> DataplaneStatistics:
+        return DataplaneStatistics(len(self.service_ports), 0, 0, 0)

@@ -12,14 +12,14 @@ from aiohttp import web
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.proxy import listening
-from orchestrator.proxy.candidates import candidates
-from orchestrator.proxy.nearness import Place, at
+from orchestrator.proxy.candidates import list_candidates
+from orchestrator.proxy.nearness import ProxyLocation, filter_by_node_address
 
-Site = tuple[str, int]
+ListenAddress = tuple[str, int]
 """Address and port."""
 
 
-class Check(NamedTuple):
+class HealthCheck(NamedTuple):
     service: str
     """Namespace/name."""
     endpoints: int
@@ -29,63 +29,73 @@ class Check(NamedTuple):
     """
 
 
-def checks(service: Object, slices: Sequence[Object], place: Place) -> dict[Site, Check]:
+def build_health_checks(
+    service: Object, slices: Sequence[Object], place: ProxyLocation
+) -> dict[ListenAddress, HealthCheck]:
     """The health check response for each node address and port. Pure."""
     spec, metadata = service["spec"], service["metadata"]
     port = spec.get("healthCheckNodePort")
     if not port:
         return {}
-    name, made = f"{metadata['namespace']}/{metadata['name']}", {}
+    name, health_checks = f"{metadata['namespace']}/{metadata['name']}", {}
     for address in place.node_addresses:
-        found = [one for each in spec["ports"] for one in at(candidates(slices, each.get("name", "")), address, place)]
-        made[address, port] = Check(name, _count({one.endpoint.address for one in found if one.ready}))
-    return made
+        local_candidates = [
+            candidate
+            for service_port in spec["ports"]
+            for candidate in filter_by_node_address(
+                list_candidates(slices, service_port.get("name", "")), address, place
+            )
+        ]
+        health_checks[address, port] = HealthCheck(
+            name, _count_endpoints({candidate.endpoint.address for candidate in local_candidates if candidate.ready})
+        )
+    return health_checks
 
 
-def _count(addresses: Collection[str]) -> int:
+def _count_endpoints(addresses: Collection[str]) -> int:
     """The number of endpoints behind these addresses. A dual-stack endpoint has two addresses but counts once."""
-    six = sum(":" in address for address in addresses)
-    return max(six, len(addresses) - six)
+    ipv6_count = sum(":" in address for address in addresses)
+    return max(ipv6_count, len(addresses) - ipv6_count)
 
 
-class HealthChecks:
+class HealthCheckServer:
     """Serves the health checks over HTTP at each wanted address and port."""
 
     def __init__(self) -> None:
-        self._wanted: Mapping[Site, Check] = {}
-        self._open: dict[Site, web.BaseSite] = {}
-        self._runner = web.ServerRunner(web.Server(self._answer))
+        self._checks: Mapping[ListenAddress, HealthCheck] = {}
+        self._listeners: dict[ListenAddress, web.BaseSite] = {}
+        self._runner = web.ServerRunner(web.Server(self._handle_request))
 
-    async def put(self, wanted: Mapping[Site, Check]) -> dict[Site, str]:
+    async def set_checks(self, wanted: Mapping[ListenAddress, HealthCheck]) -> dict[ListenAddress, str]:
         """Serve exactly the ``wanted`` checks.
 
         Returns the addresses and ports that could not be opened, with the reasons.
         """
-        self._wanted = dict(wanted)
-        for site in self._open.keys() - wanted.keys():
-            await self._open.pop(site).stop()
+        self._checks = dict(wanted)
+        for site in self._listeners.keys() - wanted.keys():
+            await self._listeners.pop(site).stop()
         if wanted and self._runner.server is None:
             await self._runner.setup()
-        failures: dict[Site, str] = {}
-        for site in wanted.keys() - self._open.keys():
+        failures: dict[ListenAddress, str] = {}
+        for site in wanted.keys() - self._listeners.keys():
             listener: web.BaseSite | None = None
             try:
-                listener = listening.site(self._runner, *site)
+                listener = listening.create_site(self._runner, *site)
                 await listener.start()
             except OSError as error:
                 failures[site] = error.strerror or str(error)
                 if listener is not None:
                     await listener.stop()
             else:
-                self._open[site] = listener
+                self._listeners[site] = listener
         return failures
 
     async def close(self) -> None:
         await self._runner.cleanup()
 
-    async def _answer(self, request: web.BaseRequest) -> web.Response:
+    async def _handle_request(self, request: web.BaseRequest) -> web.Response:
         address, port = (request.transport.get_extra_info("sockname") if request.transport else ("", 0))[:2]
-        check = self._wanted.get((address, port))
+        check = self._checks.get((address, port))
         if check is None:
             return web.Response(status=503)
         namespace, _, name = check.service.partition("/")
@@ -95,6 +105,6 @@ class HealthChecks:
             "serviceProxyHealthy": True,
         }
         headers = {"X-Content-Type-Options": "nosniff", "X-Load-Balancing-Endpoint-Weight": str(check.endpoints)}
-        answer = web.json_response(body, status=200 if check.endpoints else 503, headers=headers)
-        answer.force_close()  # No keep-alive: a load balancer asks only every few seconds.
-        return answer
+        response = web.json_response(body, status=200 if check.endpoints else 503, headers=headers)
+        response.force_close()  # No keep-alive: a load balancer asks only every few seconds.
+        return response

@@ -1,37 +1,40 @@
-"""The difference between the open and the wanted portals (Service addresses and ports, with their endpoints)."""
+"""The difference between the open and the desired service ports."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from orchestrator.proxy.portals import Front, Portal
+from orchestrator.proxy.portals import Frontend, ServicePort
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
-    """The portals to close, open and update.
+class DataplanePlan:
+    """The service ports to close, open and update.
 
     ``close`` is executed first, because another Service may take over the address and port. ``update`` keeps
     connections open.
     """
 
-    close: tuple[Front, ...] = ()
-    open: tuple[Portal, ...] = ()
-    update: tuple[Portal, ...] = ()
+    close: tuple[Frontend, ...] = ()
+    open: tuple[ServicePort, ...] = ()
+    update: tuple[ServicePort, ...] = ()
 
     def __bool__(self) -> bool:
         return bool(self.close or self.open or self.update)
 
 
-def plan(desired: Mapping[Front, Portal], observed: Mapping[Front, Portal]) -> Plan:
+def plan_dataplane(desired: Mapping[Frontend, ServicePort], observed: Mapping[Frontend, ServicePort]) -> DataplanePlan:
     """The plan that turns ``observed`` into ``desired``, sorted by address and port to be deterministic. Pure."""
-    return Plan(
+    return DataplanePlan(
         close=tuple(sorted(observed.keys() - desired.keys())),
-        open=tuple(desired[front] for front in sorted(desired.keys() - observed.keys())),
-        update=tuple(desired[f] for f in sorted(f for f, one in desired.items() if _differs(observed.get(f), one))),
+        open=tuple(desired[frontend] for frontend in sorted(desired.keys() - observed.keys())),
+        update=tuple(
+            desired[f]
+            for f in sorted(f for f, service_port in desired.items() if _needs_update(observed.get(f), service_port))
+        ),
     )
 
 
-def _differs(held: Portal | None, wanted: Portal) -> bool:
-    return held is not None and held is not wanted and held != wanted
+def _needs_update(observed: ServicePort | None, desired: ServicePort) -> bool:
+    return observed is not None and observed is not desired and observed != desired

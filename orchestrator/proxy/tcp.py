@@ -1,4 +1,4 @@
-"""The TCP forwarder of one portal (an address and port of a Service)."""
+"""The TCP forwarder of one service port."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ import socket
 import struct
 from collections.abc import Callable
 
-from orchestrator.proxy.balancer import Balancer
-from orchestrator.proxy.listening import place
-from orchestrator.proxy.portals import Endpoint, Portal
+from orchestrator.proxy.balancer import EndpointBalancer
+from orchestrator.proxy.listening import build_listen_arguments
+from orchestrator.proxy.portals import Endpoint, ServicePort
 
 MAX_CONNECTIONS = 4096
 """The most connections of one forwarder. Further ones are reset, so that clients fail fast and can retry elsewhere."""
@@ -22,10 +22,13 @@ COPY_BYTES = 64 * 1024
 CLOSE_SECONDS = 1.0
 
 
-class TcpPortal:
-    """``close`` stops accepting; open connections continue until one of their ends closes them."""
+class TcpForwarder:
+    """Forwards the TCP connections of one service port to its endpoints.
 
-    def __init__(self, balancer: Balancer, now: Callable[[], float]) -> None:
+    ``close`` stops accepting; open connections continue until one of their ends closes them.
+    """
+
+    def __init__(self, balancer: EndpointBalancer, now: Callable[[], float]) -> None:
         self.balancer = balancer
         self.accepted = 0
         self.refused = 0
@@ -37,17 +40,22 @@ class TcpPortal:
     def connections(self) -> int:
         return len(self._connections)
 
-    async def open(self, own: socket.socket | None = None) -> None:
-        """Start listening. ``own``, if given, is a socket that is already bound to the portal's address and port.
+    async def open(self, bound_socket: socket.socket | None = None) -> None:
+        """Start listening. ``bound_socket``, if given, is a socket that is already bound to the frontend's address and
+        port.
 
         Raises ``OSError`` if the address is not local or is in use.
         """
-        front = self.balancer.portal.front
-        at = place(front.address, front.port) if own is None else {"sock": own}
-        self._server = await asyncio.start_server(self._accept, **at, backlog=BACKLOG, limit=COPY_BYTES)
+        frontend = self.balancer.service_port.frontend
+        listen_arguments = (
+            build_listen_arguments(frontend.address, frontend.port) if bound_socket is None else {"sock": bound_socket}
+        )
+        self._server = await asyncio.start_server(
+            self._accept_connection, **listen_arguments, backlog=BACKLOG, limit=COPY_BYTES
+        )
 
-    def update(self, portal: Portal) -> None:
-        self.balancer.portal = portal
+    def update(self, service_port: ServicePort) -> None:
+        self.balancer.service_port = service_port
 
     def close(self) -> None:
         if self._server is not None:
@@ -62,35 +70,35 @@ class TcpPortal:
         if self._connections:
             await asyncio.wait(self._connections, timeout=CLOSE_SECONDS)
 
-    def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    def _accept_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         if len(self._connections) >= MAX_CONNECTIONS:
             self.refused += 1
-            reset(writer)
+            reset_connection(writer)
             return
         self.accepted += 1
-        task = asyncio.get_running_loop().create_task(self._serve(reader, writer), name="proxy-connection")
+        task = asyncio.get_running_loop().create_task(self._forward_connection(reader, writer), name="proxy-connection")
         self._connections.add(task)
         task.add_done_callback(self._connections.discard)
 
-    async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _forward_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
-            upstream = await self._connect(_address(writer))
+            upstream = await self._connect_to_endpoint(_peer_address(writer))
             if upstream is None:
                 self.refused += 1
-                reset(writer)
+                reset_connection(writer)
                 return
             try:
-                await copy_both(reader, writer, *upstream)
+                await copy_both_directions(reader, writer, *upstream)
             finally:
                 upstream[1].close()
         finally:
             writer.close()
 
-    async def _connect(self, client: str) -> tuple[asyncio.StreamReader, asyncio.StreamWriter] | None:
+    async def _connect_to_endpoint(self, client: str) -> tuple[asyncio.StreamReader, asyncio.StreamWriter] | None:
         """Connect to the first endpoint that accepts; one that refuses is probably being removed from the Service."""
         tried: set[Endpoint] = set()
         while len(tried) < MAX_ENDPOINTS_TRIED:
-            endpoint = self.balancer.pick(client, self._now(), tried)
+            endpoint = self.balancer.pick_endpoint(client, self._now(), tried)
             if endpoint is None:
                 return None
             tried.add(endpoint)
@@ -102,7 +110,7 @@ class TcpPortal:
         return None
 
 
-async def copy_both(
+async def copy_both_directions(
     reader: asyncio.StreamReader,
     writer: asyncio.StreamWriter,
     upstream_reader: asyncio.StreamReader,
@@ -110,19 +118,19 @@ async def copy_both(
 ) -> None:
     """Copy until both directions have ended. An error in one direction ends the other."""
     loop = asyncio.get_running_loop()
-    both = {
-        loop.create_task(_copy(reader, upstream_writer), name="proxy-up"),
-        loop.create_task(_copy(upstream_reader, writer), name="proxy-down"),
+    tasks = {
+        loop.create_task(_copy_stream(reader, upstream_writer), name="proxy-up"),
+        loop.create_task(_copy_stream(upstream_reader, writer), name="proxy-down"),
     }
     try:
-        await asyncio.wait(both, return_when=asyncio.FIRST_EXCEPTION)
+        await asyncio.wait(tasks, return_when=asyncio.FIRST_EXCEPTION)
     finally:
-        for task in both:
+        for task in tasks:
             task.cancel()
-        await asyncio.gather(*both, return_exceptions=True)
+        await asyncio.gather(*tasks, return_exceptions=True)
 
 
-async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def _copy_stream(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     """Copy one direction, then close only that direction (half-close): the other side may still send.
 
     TLS has no half-close, so that its connection ends.
@@ -136,12 +144,12 @@ async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> N
         writer.close()
 
 
-def reset(writer: asyncio.StreamWriter) -> None:
+def reset_connection(writer: asyncio.StreamWriter) -> None:
     """Close with RST, so that the client sees a refused connection and not an empty response."""
     writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     writer.transport.abort()
 
 
-def _address(writer: asyncio.StreamWriter) -> str:
+def _peer_address(writer: asyncio.StreamWriter) -> str:
     peer = writer.get_extra_info("peername")
     return str(peer[0]) if peer else ""

@@ -7,21 +7,24 @@ import socket
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from orchestrator.proxy.balancer import Balancer
-from orchestrator.proxy.dataplane import DataplaneStatistics, Failure
-from orchestrator.proxy.plan import Plan
-from orchestrator.proxy.portals import Front, Portal
-from orchestrator.proxy.tcp import TcpPortal
-from orchestrator.proxy.udp import UdpPortal
+from orchestrator.proxy.balancer import EndpointBalancer
+from orchestrator.proxy.dataplane import DataplaneStatistics, ListenFailure
+from orchestrator.proxy.plan import DataplanePlan
+from orchestrator.proxy.portals import Frontend, ServicePort
+from orchestrator.proxy.tcp import TcpForwarder
+from orchestrator.proxy.udp import UdpForwarder
 
 if TYPE_CHECKING:
     from orchestrator.routing.sockets import ContainerSockets
 
-_FORWARDERS: dict[str, type[TcpPortal] | type[UdpPortal]] = {"TCP": TcpPortal, "UDP": UdpPortal}
+_FORWARDERS: dict[str, type[TcpForwarder] | type[UdpForwarder]] = {"TCP": TcpForwarder, "UDP": UdpForwarder}
 
 
 class UserspaceDataplane:
-    """``now`` returns monotonic seconds, for session affinity. ``sockets`` binds addresses in the network container."""
+    """The dataplane that runs an asyncio forwarder for each service port.
+
+    ``now`` returns monotonic seconds, for session affinity. ``sockets`` binds addresses in the network container.
+    """
 
     def __init__(
         self, random_: random.Random, now: Callable[[], float], sockets: ContainerSockets | None = None
@@ -29,51 +32,53 @@ class UserspaceDataplane:
         self._sockets = sockets
         self._random = random_
         self._now = now
-        self._open: dict[Front, TcpPortal | UdpPortal] = {}
-        self._draining: list[TcpPortal | UdpPortal] = []
-        """Closed portals that still have open connections."""
+        self._forwarders: dict[Frontend, TcpForwarder | UdpForwarder] = {}
+        self._draining: list[TcpForwarder | UdpForwarder] = []
+        """Closed forwarders that still have open connections."""
 
-    async def apply(self, plan: Plan) -> list[Failure]:
-        for front in plan.close:
-            self._drain(self._open.pop(front))
-        failures: list[Failure] = []
-        for portal in plan.open:
-            forwarder = _FORWARDERS[portal.front.protocol](Balancer(portal, self._random), self._now)
+    async def apply(self, plan: DataplanePlan) -> list[ListenFailure]:
+        for frontend in plan.close:
+            self._drain_forwarder(self._forwarders.pop(frontend))
+        failures: list[ListenFailure] = []
+        for service_port in plan.open:
+            forwarder = _FORWARDERS[service_port.frontend.protocol](
+                EndpointBalancer(service_port, self._random), self._now
+            )
             try:
-                await forwarder.open(await self._bound(portal.front))
+                await forwarder.open(await self._bind_in_container(service_port.frontend))
             except OSError as error:
-                failures.append(Failure(portal, error.strerror or str(error), error.errno or 0))
+                failures.append(ListenFailure(service_port, error.strerror or str(error), error.errno or 0))
             else:
-                self._open[portal.front] = forwarder
-        for portal in plan.update:
-            self._open[portal.front].update(portal)
+                self._forwarders[service_port.frontend] = forwarder
+        for service_port in plan.update:
+            self._forwarders[service_port.frontend].update(service_port)
         return failures
 
-    async def _bound(self, front: Front) -> socket.socket | None:
+    async def _bind_in_container(self, frontend: Frontend) -> socket.socket | None:
         """A socket bound in the network container; None if the address belongs to this machine. Raises ``OSError``."""
-        if self._sockets is None or not self._sockets.has(front.address):
+        if self._sockets is None or not self._sockets.owns_address(frontend.address):
             return None
-        kind = socket.SOCK_STREAM if front.protocol == "TCP" else socket.SOCK_DGRAM
-        return await self._sockets.bound(front.address, front.port, kind)
+        kind = socket.SOCK_STREAM if frontend.protocol == "TCP" else socket.SOCK_DGRAM
+        return await self._sockets.bind(frontend.address, frontend.port, kind)
 
-    def _drain(self, forwarder: TcpPortal | UdpPortal) -> None:
+    def _drain_forwarder(self, forwarder: TcpForwarder | UdpForwarder) -> None:
         forwarder.close()
-        self._draining = [each for each in (*self._draining, forwarder) if each.connections]
+        self._draining = [candidate for candidate in (*self._draining, forwarder) if candidate.connections]
 
-    def observed(self) -> dict[Front, Portal]:
-        return {front: forwarder.balancer.portal for front, forwarder in self._open.items()}
+    def list_open_ports(self) -> dict[Frontend, ServicePort]:
+        return {frontend: forwarder.balancer.service_port for frontend, forwarder in self._forwarders.items()}
 
     async def close(self) -> None:
-        for forwarder in (*self._open.values(), *self._draining):
+        for forwarder in (*self._forwarders.values(), *self._draining):
             await forwarder.abort()
-        self._open.clear()
+        self._forwarders.clear()
         self._draining.clear()
 
-    def statistics(self) -> DataplaneStatistics:
-        every = [*self._open.values(), *self._draining]
+    def get_statistics(self) -> DataplaneStatistics:
+        forwarders = [*self._forwarders.values(), *self._draining]
         return DataplaneStatistics(
-            portals=len(self._open),
-            connections=sum(each.connections for each in every),
-            accepted=sum(each.accepted for each in every),
-            refused=sum(each.refused for each in every),
+            portals=len(self._forwarders),
+            connections=sum(forwarder.connections for forwarder in forwarders),
+            accepted=sum(forwarder.accepted for forwarder in forwarders),
+            refused=sum(forwarder.refused for forwarder in forwarders),
         )

@@ -7,7 +7,7 @@ owns the disk and the network. The modules in reading order:
 - ``config``: the membership of a group and its encoding in the log
 - ``messages``: what members send each other
 - ``raftlog``: the log in memory, with its saved, committed and applied indices
-- ``progress``, ``quorum``, ``leading``: what a leader knows of the other members
+- ``progress``, ``quorum``, ``leader_state``: what a leader knows of the other members
 - ``core``: the roles and every transition between them
 - ``settings``, ``ready``: what the core is given, and what it returns
 """

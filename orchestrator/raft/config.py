@@ -9,12 +9,15 @@ from __future__ import annotations
 
 import msgspec
 
-MARKER = b"\xc1"
+CONFIG_MARKER = b"\xc1"
 """The first byte of a membership entry. MessagePack never uses this byte, so no command begins with it."""
 
 
-class Config(msgspec.Struct, frozen=True, array_like=True):
-    """``learners`` receive the log, but do not vote or count towards a majority. The owner interprets ``addresses``."""
+class Membership(msgspec.Struct, frozen=True, array_like=True):
+    """The voters and learners of a Raft group.
+
+    ``learners`` receive the log, but do not vote or count towards a majority. The owner interprets ``addresses``.
+    """
 
     voters: tuple[int, ...] = ()
     learners: tuple[int, ...] = ()
@@ -25,33 +28,38 @@ class Config(msgspec.Struct, frozen=True, array_like=True):
         return (*self.voters, *self.learners)
 
 
-class Unsafe(Exception):
+class UnsafeMembershipChange(Exception):
     """The leader refuses this configuration change now."""
 
 
 _encode = msgspec.msgpack.Encoder().encode
-_decode = msgspec.msgpack.Decoder(Config).decode
+_decode = msgspec.msgpack.Decoder(Membership).decode
 
 
-def encode_config(config: Config) -> bytes:
+def encode_config(config: Membership) -> bytes:
     addresses = dict(sorted(config.addresses.items()))  # so that every member writes the same bytes
-    return MARKER + _encode(Config(config.voters, config.learners, addresses))
+    return CONFIG_MARKER + _encode(Membership(config.voters, config.learners, addresses))
 
 
-def decode_config(payload: bytes) -> Config | None:
+def decode_config(payload: bytes) -> Membership | None:
     """Decode a membership entry; None if the payload is a command.
 
     Raises ``msgspec.MsgspecError`` for a payload that no version of Podium writes.
     """
-    return _decode(payload[1:]) if payload[:1] == MARKER else None
+    return _decode(payload[1:]) if payload[:1] == CONFIG_MARKER else None
 
 
-def check_step(old: Config, new: Config) -> None:
-    """Raises ``Unsafe`` unless at most one voter is added or removed, one remains, and no member is listed twice."""
+def validate_membership_change(old: Membership, new: Membership) -> None:
+    """Check that at most one voter is added or removed, that a voter remains, and that no member is listed twice.
+
+    Raises ``UnsafeMembershipChange`` otherwise.
+    """
     if not new.voters:
-        raise Unsafe("a group needs a voter: none would be left")
+        raise UnsafeMembershipChange("a group needs a voter: none would be left")
     if len(set(new.members)) < len(new.members):
-        raise Unsafe(f"a member is named twice among voters {new.voters} and learners {new.learners}")
-    moved = set(old.voters) ^ set(new.voters)
-    if len(moved) > 1:
-        raise Unsafe(f"voters change one at a time, found {len(moved)}: {sorted(moved)}")
+        raise UnsafeMembershipChange(f"a member is named twice among voters {new.voters} and learners {new.learners}")
+    changed_voters = set(old.voters) ^ set(new.voters)
+    if len(changed_voters) > 1:
+        raise UnsafeMembershipChange(
+            f"voters change one at a time, found {len(changed_voters)}: {sorted(changed_voters)}"
+        )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 
-class Entry(msgspec.Struct, frozen=True, array_like=True, gc=False):
+class LogEntry(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """A log entry. A leader begins its term with one whose payload is empty."""
 
     index: int
@@ -21,7 +21,7 @@ class HardState(msgspec.Struct, frozen=True, array_like=True, gc=False):
     commit: int = 0
 
 
-class Mark(msgspec.Struct, frozen=True, array_like=True, gc=False):
+class LogPosition(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """Index and term of a log entry, often the last one that a snapshot covers (0, 0: before the first entry)."""
 
     index: int = 0

@@ -7,13 +7,13 @@ from collections.abc import Callable
 
 import msgspec
 
-from orchestrator.raft.entry import Entry, Mark
-from orchestrator.raft.messages import Append, Heartbeat, Install, Message
-from orchestrator.raft.progress import MAX_APPEND_ENTRIES, Pace, Progress
-from orchestrator.raft.quorum import reached
+from orchestrator.raft.entry import LogEntry, LogPosition
+from orchestrator.raft.messages import AppendEntries, Heartbeat, InstallSnapshot, RaftMessage
+from orchestrator.raft.progress import MAX_APPEND_ENTRIES, PeerProgress, ReplicationState
+from orchestrator.raft.quorum import quorum_value
 from orchestrator.raft.raftlog import RaftLog
 from orchestrator.raft.ready import ReadIndex
-from orchestrator.raft.settings import Settings
+from orchestrator.raft.settings import RaftSettings
 
 MAX_WAITING_READS = 65_536
 """The most reads that may wait for a heartbeat round. Further ones are returned as lost."""
@@ -25,146 +25,146 @@ Beyond this the oldest is dropped; a later one replaces it.
 """
 
 
-class _Read(msgspec.Struct, frozen=True):
+class _PendingRead(msgspec.Struct, frozen=True):
     round: int
     token: int
     index: int
 
 
-class Leading:
+class LeaderState:
     """The state of a leader during one term. It is dropped when the term or the quorum is lost."""
 
-    def __init__(self, settings: Settings, term: int, log: RaftLog) -> None:
+    def __init__(self, settings: RaftSettings, term: int, log: RaftLog) -> None:
         self._member = member = settings.member
         self._append_bytes = settings.append_bytes
         self._term = term
         self._log = log
         self._voters = log.config.voters
-        self.peers = {peer: Progress(log.last + 1) for peer in log.config.members if peer != member}
+        self.peers = {peer: PeerProgress(log.last + 1) for peer in log.config.members if peer != member}
         self.transferee = 0
         """The member to which the leadership is being transferred (0: none)."""
-        self._reads: deque[_Read] = deque()
+        self._reads: deque[_PendingRead] = deque()
         # Tokens of reads that arrived before this term's first commit: until then the leader does not know what is
         # committed (§8).
         self._early_reads: list[int] = []
         self._round = 0
         # Whether a read waits for a round that has not begun.
-        self._asked = False
+        self._round_requested = False
         # The unconfirmed rounds: the number and the first tick of each.
         self._rounds: deque[tuple[int, int]] = deque()
-        self._now = 0
+        self._current_tick = 0
         self._lease_ticks = settings.lease_ticks
         self._lease_end = 0
 
-    def configure(self) -> None:
+    def apply_membership(self) -> None:
         """Applies a new configuration: starts replicating to new members and stops for removed ones."""
         config = self._log.config
         self._voters = config.voters
         for peer in config.members:
             if peer != self._member and peer not in self.peers:
-                self.peers[peer] = Progress(self._log.last + 1)
+                self.peers[peer] = PeerProgress(self._log.last + 1)
         for peer in [peer for peer in self.peers if peer not in config.members]:
             del self.peers[peer]
         if self.transferee not in self.peers:
             self.transferee = 0
 
     def tick(self) -> None:
-        self._now += 1
+        self._current_tick += 1
 
     def commit_index(self) -> int:
         """The highest index that a majority has on disk."""
         matches = {peer: progress.match for peer, progress in self.peers.items()}
         matches[self._member] = self._log.saved
-        return reached(self._voters, matches)
+        return quorum_value(self._voters, matches)
 
-    def append_to(self, peer: int, send: Callable[[Message], None], *, empty: bool = False) -> None:
+    def send_appends(self, peer: int, send: Callable[[RaftMessage], None], *, empty: bool = False) -> None:
         """Sends ``peer`` the entries (or the snapshot) that it lacks, as far as flow control allows.
 
         ``empty``: sends an append even if no entry is missing.
         """
         progress = self.peers[peer]
-        while not progress.paused():
+        while not progress.is_paused():
             previous = progress.next - 1
-            term = self._log.term(previous)
+            term = self._log.term_at(previous)
             if term is None:
-                progress.needs_snapshot(self._log.mark.index)
-                mark = self._log.mark
-                send(Install(self._member, peer, self._term, mark, self._log.config_at(mark.index)))
+                progress.start_snapshot(self._log.base.index)
+                position = self._log.base
+                send(InstallSnapshot(self._member, peer, self._term, position, self._log.config_at(position.index)))
                 return
-            entries = _fit(self._log, progress.next, self._append_bytes)
+            entries = _take_append_batch(self._log, progress.next, self._append_bytes)
             if not entries and not empty:
                 return
-            mark = Mark(previous, term)
-            send(Append(self._member, peer, self._term, mark, entries, self._log.commit))
-            if not entries and progress.pace is Pace.STREAM:
+            position = LogPosition(previous, term)
+            send(AppendEntries(self._member, peer, self._term, position, entries, self._log.commit))
+            if not entries and progress.state is ReplicationState.STREAM:
                 return
-            progress.sent(entries[-1].index if entries else previous)
+            progress.on_append_sent(entries[-1].index if entries else previous)
             empty = False
 
-    def append_to_all(self, send: Callable[[Message], None], *, empty: bool = False) -> None:
+    def broadcast_appends(self, send: Callable[[RaftMessage], None], *, empty: bool = False) -> None:
         for peer in self.peers:
-            self.append_to(peer, send, empty=empty)
+            self.send_appends(peer, send, empty=empty)
 
-    def heartbeat(self, send: Callable[[Message], None]) -> None:
+    def broadcast_heartbeat(self, send: Callable[[RaftMessage], None]) -> None:
         """Begins a heartbeat round. Each peer is told to commit only entries that it is known to have."""
         self._round += 1
-        self._asked = False
+        self._round_requested = False
         if len(self._rounds) >= MAX_ROUNDS:
             self._rounds.popleft()
-        self._rounds.append((self._round, self._now))
+        self._rounds.append((self._round, self._current_tick))
         for peer, progress in self.peers.items():
             commit = min(progress.match, self._log.commit)
             send(Heartbeat(self._member, peer, self._term, commit, self._round, self._log.commit))
 
-    def quorum_active(self) -> bool:
+    def check_quorum(self) -> bool:
         """Whether a majority was heard from since the last call."""
-        heard = {peer: int(progress.active) for peer, progress in self.peers.items()}
-        heard[self._member] = 1
+        active = {peer: int(progress.active) for peer, progress in self.peers.items()}
+        active[self._member] = 1
         for progress in self.peers.values():
             progress.active = False
-            progress.await_snapshot()
-        return reached(self._voters, heard) == 1
+            progress.count_snapshot_timeout()
+        return quorum_value(self._voters, active) == 1
 
-    def read(self, token: int) -> int | None:
+    def request_read_index(self, token: int) -> int | None:
         """The index at which to serve the read if the lease allows it now. Otherwise None, and the read waits."""
-        if self._log.term(self._log.commit) != self._term:
+        if self._log.term_at(self._log.commit) != self._term:
             self._early_reads.append(token)
-        elif self.leased():
+        elif self.has_lease():
             return self._log.commit
         else:
-            self._reads.append(_Read(self._round + 1, token, self._log.commit))
-            self._asked = True
+            self._reads.append(_PendingRead(self._round + 1, token, self._log.commit))
+            self._round_requested = True
         return None
 
-    def leased(self) -> bool:
-        """Whether the lease still rules out another leader. It does not after a transfer: see ``forgo_lease``."""
-        return self._now < self._lease_end and self._lease_ticks > 0
+    def has_lease(self) -> bool:
+        """Whether the lease still rules out another leader. It does not after a transfer: see ``give_up_lease``."""
+        return self._current_tick < self._lease_end and self._lease_ticks > 0
 
-    def forgo_lease(self) -> None:
+    def give_up_lease(self) -> None:
         """Ends the lease for the rest of this term, because another member was told to stand for election at once."""
         self._lease_ticks = 0
 
-    def reads_full(self) -> bool:
+    def is_read_queue_full(self) -> bool:
         return len(self._reads) + len(self._early_reads) >= MAX_WAITING_READS
 
-    def committed_own(self) -> list[ReadIndex]:
+    def start_deferred_reads(self) -> list[ReadIndex]:
         """This term's first entry is committed: starts the reads that waited for it. Returns those served at once."""
         tokens, self._early_reads = self._early_reads, []
-        indices = [(token, self.read(token)) for token in tokens]
+        indices = [(token, self.request_read_index(token)) for token in tokens]
         return [ReadIndex(token, index) for token, index in indices if index is not None]
 
-    def begin_round(self, send: Callable[[Message], None]) -> bool:
+    def begin_read_round(self, send: Callable[[RaftMessage], None]) -> bool:
         """Begins one heartbeat round for all reads since the last round. Returns whether there were such reads."""
-        asked = self._asked
-        if asked:
-            self.heartbeat(send)
-        return asked
+        requested = self._round_requested
+        if requested:
+            self.broadcast_heartbeat(send)
+        return requested
 
-    def confirmed(self) -> list[ReadIndex]:
+    def pop_confirmed_reads(self) -> list[ReadIndex]:
         """Removes and returns the reads that a majority has confirmed."""
-        rounds = {peer: progress.read for peer, progress in self.peers.items()}
+        rounds = {peer: progress.acked_round for peer, progress in self.peers.items()}
         rounds[self._member] = self._round
-        confirmed = reached(self._voters, rounds)
+        confirmed = quorum_value(self._voters, rounds)
         while self._rounds and self._rounds[0][0] <= confirmed:
             self._lease_end = self._rounds.popleft()[1] + self._lease_ticks
         served = []
@@ -173,12 +173,12 @@ class Leading:
             served.append(ReadIndex(read.token, read.index))
         return served
 
-    def abandon(self) -> list[int]:
+    def abandon_reads(self) -> list[int]:
         """The tokens of all waiting reads. They fail because the leadership is lost."""
         return [*self._early_reads, *(read.token for read in self._reads)]
 
 
-def _fit(log: RaftLog, start: int, limit: int) -> list[Entry]:
+def _take_append_batch(log: RaftLog, start: int, limit: int) -> list[LogEntry]:
     """As many entries from ``start`` on as fit into one append, at least one if there is any."""
     entries = log.slice(start, min(log.last, start + MAX_APPEND_ENTRIES - 1))
     size = 0

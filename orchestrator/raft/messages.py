@@ -8,20 +8,20 @@ from __future__ import annotations
 
 import msgspec
 
-from orchestrator.raft.config import Config
-from orchestrator.raft.entry import Entry, Mark
+from orchestrator.raft.config import Membership
+from orchestrator.raft.entry import LogEntry, LogPosition
 
 PROTOCOL = 2
 """The protocol of this version. Protocol 1 did not report its number: a ``HeartbeatReply`` without one means 1."""
 
 
-class Vote(msgspec.Struct, frozen=True, array_like=True, tag=1):
+class VoteRequest(msgspec.Struct, frozen=True, array_like=True, tag=1):
     """Requests a vote (§5.2). ``pre``: only asks whether it would be granted in this term (pre-vote, thesis §9.6)."""
 
     sender: int
     to: int
     term: int
-    last: Mark
+    last: LogPosition
     pre: bool = False
     transfer: bool = False
     """The leader requested this election, so members that still hear the leader vote too."""
@@ -35,33 +35,35 @@ class VoteReply(msgspec.Struct, frozen=True, array_like=True, tag=2):
     pre: bool = False
 
 
-class Append(msgspec.Struct, frozen=True, array_like=True, tag=3):
+class AppendEntries(msgspec.Struct, frozen=True, array_like=True, tag=3):
     """Entries that follow the one at ``previous`` (§5.3)."""
 
     sender: int
     to: int
     term: int
-    previous: Mark
-    entries: list[Entry]
+    previous: LogPosition
+    entries: list[LogEntry]
     commit: int
 
 
 class AppendReply(msgspec.Struct, frozen=True, array_like=True, tag=4):
-    """``index``: the logs agree up to it. If refused, they differ there, and ``hint`` is where they may agree."""
+    """The reply to an append. The logs agree up to ``index``; if the append was refused, they differ there, and
+    ``hint`` is where they may agree."""
 
     sender: int
     to: int
     term: int
     index: int
     refused: bool = False
-    hint: Mark = Mark()
+    hint: LogPosition = LogPosition()
 
 
 class Heartbeat(msgspec.Struct, frozen=True, array_like=True, tag=5):
-    """``read`` is the number of the round. Its reply confirms that the peer still followed this leader.
+    """A leader's heartbeat. ``read`` is the number of the round; the reply confirms that the peer still followed this
+    leader.
 
     ``commit`` is the commit index, limited to entries that the peer has. ``committed`` is the leader's own commit
-    index; -1 if it does not report it.
+    index; -1 if the leader does not report it.
     """
 
     sender: int
@@ -81,17 +83,17 @@ class HeartbeatReply(msgspec.Struct, frozen=True, array_like=True, tag=6):
     """The sender's ``PROTOCOL``."""
 
 
-class Install(msgspec.Struct, frozen=True, array_like=True, tag=7):
+class InstallSnapshot(msgspec.Struct, frozen=True, array_like=True, tag=7):
     """To the core: the whole snapshot at ``mark`` has arrived; ``config`` is the membership at that point.
 
-    From the core: the owner must send that snapshot or a later one, in ``Chunk`` messages.
+    From the core: the owner must send that snapshot or a later one, in ``SnapshotChunk`` messages.
     """
 
     sender: int
     to: int
     term: int
-    mark: Mark
-    config: Config
+    mark: LogPosition
+    config: Membership
 
 
 class TimeoutNow(msgspec.Struct, frozen=True, array_like=True, tag=8):
@@ -102,27 +104,29 @@ class TimeoutNow(msgspec.Struct, frozen=True, array_like=True, tag=8):
     term: int
 
 
-class Chunk(msgspec.Struct, frozen=True, array_like=True, tag=9):
-    """Piece ``number`` (from 0) of the snapshot that ``install`` describes. The store handles it, not the core."""
+class SnapshotChunk(msgspec.Struct, frozen=True, array_like=True, tag=9):
+    """Chunk ``number`` (from 0) of the snapshot that ``install`` describes. The store handles it, not the core."""
 
     sender: int
     to: int
-    install: Install
+    install: InstallSnapshot
     number: int
     data: bytes
     last: bool
 
 
-class ChunkReply(msgspec.Struct, frozen=True, array_like=True, tag=10):
-    """All pieces before number ``expected`` have arrived."""
+class SnapshotChunkReply(msgspec.Struct, frozen=True, array_like=True, tag=10):
+    """All chunks before number ``expected`` have arrived."""
 
     sender: int
     to: int
-    mark: Mark
+    mark: LogPosition
     expected: int
 
 
-Message = Vote | VoteReply | Append | AppendReply | Heartbeat | HeartbeatReply | Install | TimeoutNow
-Shipment = Chunk | ChunkReply
-Wire = Message | Shipment
+RaftMessage = (
+    VoteRequest | VoteReply | AppendEntries | AppendReply | Heartbeat | HeartbeatReply | InstallSnapshot | TimeoutNow
+)
+SnapshotMessage = SnapshotChunk | SnapshotChunkReply
+PeerMessage = RaftMessage | SnapshotMessage
 """All messages between members."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
-from orchestrator.raft.entry import Entry, HardState, Mark
-from orchestrator.raft.messages import Message
+from orchestrator.raft.entry import HardState, LogEntry, LogPosition
+from orchestrator.raft.messages import RaftMessage
 
 
 class ReadIndex(msgspec.Struct, frozen=True):
@@ -16,17 +16,20 @@ class ReadIndex(msgspec.Struct, frozen=True):
 
 
 class Ready(msgspec.Struct, frozen=True):
-    """``early`` messages (a leader's appends) may be sent before the write. ``messages`` rely on it and must wait."""
+    """The work that the core hands to its owner: what to write, send and apply.
+
+    ``early`` messages (a leader's appends) may be sent before the write. ``messages`` rely on the write and must wait.
+    """
 
     state: HardState
-    entries: list[Entry]
+    entries: list[LogEntry]
     must_write: bool
     """Whether ``state`` and ``entries`` must be durable now. A new commit index alone may wait for the next write."""
-    early: list[Message]
-    messages: list[Message]
-    restore: Mark | None
+    early: list[RaftMessage]
+    messages: list[RaftMessage]
+    restore: LogPosition | None
     """Position of a received snapshot that must replace the state machine and the log."""
-    committed: list[Entry]
+    committed: list[LogEntry]
     reads: list[ReadIndex]
     lost_reads: list[int]
     """Tokens of reads that this member cannot serve: it does not lead, or too many wait."""

@@ -7,8 +7,8 @@ from collections.abc import Callable
 import msgspec
 
 
-class Settings(msgspec.Struct, frozen=True):
-    """Times are in ticks. The owner decides how long a tick is."""
+class RaftSettings(msgspec.Struct, frozen=True):
+    """The settings of one Raft member. Times are in ticks; the owner decides how long a tick is."""
 
     member: int
     """This member's number, from 1."""

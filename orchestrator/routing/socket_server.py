@@ -23,8 +23,9 @@ DESTINATION, INTERFACE = 1, 4
 """RTA_DST and RTA_OIF."""
 
 
-def make_local(network: str) -> None:
-    """``ip route add local NETWORK dev lo``. The kernel then also answers ARP requests for these addresses."""
+def add_local_route(network: str) -> None:
+    """Make a range local, as ``ip route add local NETWORK dev lo`` does. The kernel then also answers ARP requests for
+    these addresses."""
     address, _, prefix = network.partition("/")
     route = struct.pack("8BI", socket.AF_INET, int(prefix), 0, 0, LOCAL_TABLE, STATIC, HOST_SCOPE, LOCAL_ROUTE, 0)
     route += struct.pack("HH4s", 8, DESTINATION, socket.inet_aton(address))
@@ -36,7 +37,7 @@ def make_local(network: str) -> None:
         raise OSError(-code, f"route of {network}: {os.strerror(-code)}")
 
 
-def serve(path: str) -> None:
+def serve_sockets(path: str) -> None:
     """Serve clients forever. The permissions of the directory of ``path`` decide who may connect."""
     folder, name = os.path.split(path)
     os.chdir(folder)  # the address of a Unix socket has at most 108 bytes
@@ -52,19 +53,19 @@ def serve(path: str) -> None:
                     selector.register(client, selectors.EVENT_READ, client)
                 else:
                     selector.unregister(key.data)
-                    answer(key.data)
+                    send_new_socket(key.data)
 
 
-def answer(client: socket.socket) -> None:
+def send_new_socket(client: socket.socket) -> None:
     with client:
         try:
-            if asked := client.recv(1):
-                with socket.socket(socket.AF_INET, asked[0]) as made:
-                    socket.send_fds(client, [asked], [made.fileno()])
+            if request := client.recv(1):
+                with socket.socket(socket.AF_INET, request[0]) as sock:
+                    socket.send_fds(client, [request], [sock.fileno()])
         except OSError:
             return  # The client has disconnected, or will itself report that it got no socket.
 
 
 if __name__ == "__main__":
-    make_local(sys.argv[1])
-    serve(sys.argv[2])
+    add_local_route(sys.argv[1])
+    serve_sockets(sys.argv[2])

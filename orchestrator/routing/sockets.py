@@ -11,64 +11,67 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
-ANSWER_SECONDS = 5.0
+REQUEST_TIMEOUT_SECONDS = 5.0
 """Timeout of a request for a socket. The container may be paused."""
 POLL_SECONDS = 0.1
 """Delay between attempts to connect while the container does not run."""
 
 
 class ContainerSockets:
-    """``path`` is the server's Unix socket, ``services`` the range that is local in the container."""
+    """Creates sockets in the network container through its socket server.
+
+    ``path`` is the server's Unix socket, ``services`` the range that is local in the container.
+    """
 
     def __init__(self, path: Path, services: ipaddress.IPv4Network) -> None:
         self._path = path
         self._services = services
 
-    def has(self, address: str) -> bool:
+    def owns_address(self, address: str) -> bool:
         """Whether listeners at this address have to be in the container."""
         return ipaddress.ip_address(address) in self._services
 
-    async def bound(self, address: str, port: int, kind: socket.SocketKind) -> socket.socket:
+    async def bind(self, address: str, port: int, kind: socket.SocketKind) -> socket.socket:
         """A bound socket in the container. Raises ``OSError`` if the port is in use or the container does not run."""
-        made = await self.create(kind)
+        sock = await self.create(kind)
         try:
             if kind is socket.SOCK_STREAM:
-                made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            made.bind((address, port))
+                sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            sock.bind((address, port))
         except OSError:
-            made.close()
+            sock.close()
             raise
-        return made
+        return sock
 
     async def create(self, kind: socket.SocketKind) -> socket.socket:
         """A new non-blocking IPv4 socket. Raises ``OSError``, with ``ENOTCONN`` while the container does not run."""
-        with self._connect() as server:
+        with self._connect_to_server() as server:
             server.send(bytes((kind,)))
-            async with asyncio.timeout(ANSWER_SECONDS):
-                await _readable(server)
+            async with asyncio.timeout(REQUEST_TIMEOUT_SECONDS):
+                await _wait_readable(server)
             _, received, _, _ = socket.recv_fds(server, 1, 1)
         if not received:
             raise OSError(errno.EMFILE, "got no socket from the network container")
-        made = socket.socket(socket.AF_INET, kind, socket.IPPROTO_TCP if kind is socket.SOCK_STREAM else 0, received[0])
-        made.set_inheritable(False)
-        made.setblocking(False)
-        return made
+        sock = socket.socket(socket.AF_INET, kind, socket.IPPROTO_TCP if kind is socket.SOCK_STREAM else 0, received[0])
+        sock.set_inheritable(False)
+        sock.setblocking(False)
+        return sock
 
     async def wait_running(self) -> None:
         while True:
-            with suppress(OSError), self._connect():
+            with suppress(OSError), self._connect_to_server():
                 return
             await asyncio.sleep(POLL_SECONDS)
 
-    async def watch(self, started: Callable[[], object]) -> None:
-        """Call ``started`` each time a new container runs. Sockets from the previous container receive nothing."""
+    async def watch_restarts(self, on_started: Callable[[], object]) -> None:
+        """Call ``on_started`` each time a new container runs. Sockets from the previous container receive nothing."""
         while True:
-            with suppress(OSError), self._connect() as server:
-                started()
-                await _readable(server)
+            with suppress(OSError), self._connect_to_server() as server:
+                on_started()
+                await _wait_readable(server)
             await asyncio.sleep(POLL_SECONDS)
 
-    def _connect(self) -> socket.socket:
+    def _connect_to_server(self) -> socket.socket:
         server = socket.socket(socket.AF_UNIX)
         server.setblocking(False)
         try:
@@ -83,7 +86,7 @@ class ContainerSockets:
         return server
 
 
-async def _readable(server: socket.socket) -> None:
+async def _wait_readable(server: socket.socket) -> None:
     loop, ready = asyncio.get_running_loop(), asyncio.Event()
     loop.add_reader(server.fileno(), ready.set)
     try:

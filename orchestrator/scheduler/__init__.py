@@ -5,19 +5,20 @@ Owns the placement and the binding of pods that have no node. ``composition`` st
 
 In reading order:
 
-- ``configuration``, ``plugin_points``, ``plugin_args``, ``offers``: KubeSchedulerConfiguration, and plugins by name
+- ``configuration``, ``plugin_points``, ``plugin_args``, ``installed_plugins``: KubeSchedulerConfiguration, and plugins
+  by name
 - ``requests``, ``node_selector``, ``taints``, ``terms``, ``disks``: parsed parts of pods and nodes
 - ``shape``, ``shapes``, ``siblings``: everything that placement reads of a pod; identical pods share one shape
-- ``node_facts``, ``pod_facts``: the fields of nodes and pods that matter here; updates of other fields are ignored
+- ``node_info``, ``pod_info``: the fields of nodes and pods that matter here; updates of other fields are ignored
 - ``snapshot``, ``counters``: nodes and placed pods as numpy arrays, updated with each change
-- ``volume_facts``, ``volumes``: claims, volumes and storage classes, with decisions that are not written yet
+- ``volume_info``, ``volumes``: claims, volumes and storage classes, with decisions that are not written yet
 - ``devices/``: ResourceClaims and the devices that they get, imported with the first pod that needs it
 - ``framework``, ``plugins/``, ``profiles``: the public plugin interface, the built-in filters and scores, and profiles
-- ``cycle``, ``score_table``, ``fractions``: one scheduling cycle, and a run of identical pods that share its cost
+- ``cycle``, ``score_table``, ``tie_breaking``: one scheduling cycle, and a run of identical pods that share its cost
 - ``decision``, ``preemption``: why a pod fits nowhere, and which pods to evict for it
 - ``queue``, ``hints``: which pod is next, and which events make an unschedulable pod worth another attempt
 - ``engine``, ``outcome``, ``volume_bindings``: the scheduler without I/O: objects in, bindings out
-- ``actor``, ``writes``, ``unanswered``: watches objects, sends bindings in batches, reports unschedulable pods
+- ``actor``, ``writes``, ``binding_recovery``: watches objects, sends bindings in batches, reports unschedulable pods
 
 numpy is imported with the first pod to schedule (``engine``), not with this package.
 The next folder on the path of a pod is ``orchestrator/kubelet``.

@@ -37,34 +37,34 @@ from orchestrator.client.kinds import (
 )
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.protocol import Request, Response
-from orchestrator.client.recorder import NORMAL, WARNING, Involved, Record, Recorder, record
+from orchestrator.client.recorder import NORMAL, WARNING, EventRecord, EventRecorder, InvolvedObject, build_event_record
 from orchestrator.client.view import Owner, View
-from orchestrator.scheduler.node_facts import same_node, view_facts
-from orchestrator.scheduler.pod_facts import pod_facts, same_to_scheduler
-from orchestrator.scheduler.unanswered import outcomes
+from orchestrator.scheduler.node_facts import is_node_unchanged, node_info_from_view
+from orchestrator.scheduler.pod_facts import is_pod_unchanged, read_pod_info
+from orchestrator.scheduler.unanswered import resolve_binding_results
 from orchestrator.scheduler.writes import (
-    bind,
-    condition_of,
-    patch_status,
-    refused_status,
-    select_node,
-    take_volume,
-    with_condition,
+    build_binding_request,
+    build_condition,
+    build_reserve_volume_patch,
+    build_selected_node_patch,
+    build_status_patch,
+    build_unschedulable_status,
+    replace_condition,
 )
 
 if TYPE_CHECKING:
     from orchestrator.scheduler.configuration import SchedulerConfiguration
     from orchestrator.scheduler.devices.feed import DeviceFeed
-    from orchestrator.scheduler.engine import Engine
-    from orchestrator.scheduler.outcome import Outcome, Refusal, VolumeWork
+    from orchestrator.scheduler.engine import SchedulingEngine
+    from orchestrator.scheduler.outcome import CycleOutcome, UnschedulablePod, VolumeWork
 
 MAX_BATCHES = 4
 """The most batches of bindings in flight. At this limit, pods stay in the queue."""
 POD_PREEMPTED = "PreemptionByScheduler"
-UNANSWERED = 0
-"""Status code of a request that got no answer."""
+NO_RESPONSE = 0
+"""Status code of a request that got no response."""
 
-FOLLOWED: tuple[Kind, ...] = (
+WATCHED_KINDS: tuple[Kind, ...] = (
     NAMESPACES,
     SERVICES,
     PODDISRUPTIONBUDGETS,
@@ -78,20 +78,20 @@ FOLLOWED: tuple[Kind, ...] = (
     PODS,
 )
 """Changes are applied in this order, so that a pod's node, claims and Services are known before the pod."""
-LATER = CSISTORAGECAPACITIES
+LAZILY_WATCHED_KIND = CSISTORAGECAPACITIES
 """The kind that is watched only once some CSI driver reports its free storage."""
-WORKLOADS = {
+WORKLOAD_KINDS = {
     "ReplicaSet": REPLICASETS,
     "StatefulSet": STATEFULSETS,
     "ReplicationController": REPLICATIONCONTROLLERS,
 }
 
 
-class Cycle(Tell, wire_name="orchestrator.scheduler.actor.Cycle"):
+class RunCycle(Tell, wire_name="orchestrator.scheduler.actor.Cycle"):
     """Runs a scheduling cycle for the pending pods."""
 
 
-class Bound(Tell, wire_name="orchestrator.scheduler.actor.Bound"):
+class BindingResults(Tell, wire_name="orchestrator.scheduler.actor.Bound"):
     """The results of a batch: key, uid, node and HTTP status code of each pod."""
 
     pods: list[tuple[str, str, str, int]]
@@ -107,13 +107,16 @@ class VolumesFailed(Tell, wire_name="orchestrator.scheduler.actor.VolumesFailed"
 
 
 class Scheduler(Actor):
-    """Applies changes from the caches between scheduling cycles, never during one."""
+    """The actor that assigns pending pods to nodes.
+
+    It applies changes from the caches between scheduling cycles, never during one.
+    """
 
     def __init__(
         self,
         client: Client,
         informers: Informers,
-        recorder: Recorder,
+        recorder: EventRecorder,
         configuration: SchedulerConfiguration | None = None,
     ) -> None:
         self._configuration = configuration
@@ -122,51 +125,53 @@ class Scheduler(Actor):
         self._recorder = recorder
         self._caches: dict[str, Cache] = {}
         self._workloads: dict[str, Cache] = {}
-        self._changed: dict[str, dict[str, None]] = {kind.label: {} for kind in FOLLOWED}
+        self._changed_keys: dict[str, dict[str, None]] = {kind.label: {} for kind in WATCHED_KINDS}
         """Keys of changed objects that the engine has not seen yet, by kind. Bounded by the number of objects."""
-        self._engine: Engine | None = None
+        self._engine: SchedulingEngine | None = None
         self._devices: DeviceFeed | None = None
-        self._batches = 0
-        self._cycling = False
-        self._following = False
+        self._batches_in_flight = 0
+        self._cycle_queued = False
+        self._watching_capacities = False
         """True once the watch of CSIStorageCapacities has been requested."""
         self._timer: Any = None
 
     async def start(self) -> None:
-        for owner, kind in WORKLOADS.items():
+        for owner, kind in WORKLOAD_KINDS.items():
             self._workloads[owner] = await self._informers.cache(kind)
-        for kind in FOLLOWED:
-            if kind != LATER:
-                await self._follow(kind)
+        for kind in WATCHED_KINDS:
+            if kind != LAZILY_WATCHED_KIND:
+                await self._watch_kind(kind)
 
-    async def _follow(self, kind: Kind) -> None:
-        self._caches[kind.label] = await self._informers.subscribe(kind, self.context.ref, _KEYS[kind.label])
+    async def _watch_kind(self, kind: Kind) -> None:
+        self._caches[kind.label] = await self._informers.subscribe(kind, self.context.ref, _KEY_FUNCTIONS[kind.label])
 
-    async def receive(self, message: Enqueue | Cycle | Bound | VolumesFailed) -> None:
+    async def receive(self, message: Enqueue | RunCycle | BindingResults | VolumesFailed) -> None:
         match message:
             case Enqueue():
-                if message.kind in self._changed:  # a restarted actor keeps subscriptions that it has not renewed yet
-                    self._changed[message.kind].update(dict.fromkeys(message.keys))
-                self._wake()
-            case Cycle():
-                self._cycling = False
-                self._cycle()
-            case Bound():
-                self._batches -= 1
-                self._report_bound(message)
-                self._wake()
+                if (
+                    message.kind in self._changed_keys
+                ):  # a restarted actor keeps subscriptions that it has not renewed yet
+                    self._changed_keys[message.kind].update(dict.fromkeys(message.keys))
+                self._request_cycle()
+            case RunCycle():
+                self._cycle_queued = False
+                self._run_cycle()
+            case BindingResults():
+                self._batches_in_flight -= 1
+                self._on_binding_results(message)
+                self._request_cycle()
             case VolumesFailed():
-                self._volumes_failed(message)
-                self._wake()
+                self._on_volumes_failed(message)
+                self._request_cycle()
             case _:
                 assert_never(message)
 
-    def _wake(self) -> None:
-        """Keeps at most one ``Cycle`` in the mailbox: it covers everything that arrives before it."""
-        if not self._cycling:
-            self._cycling = self.context.ref.tell_nowait(Cycle())
+    def _request_cycle(self) -> None:
+        """Keeps at most one ``RunCycle`` in the mailbox: it covers everything that arrives before it."""
+        if not self._cycle_queued:
+            self._cycle_queued = self.context.ref.tell_nowait(RunCycle())
 
-    def _cycle(self) -> None:
+    def _run_cycle(self) -> None:
         if not all(cache.synced for cache in self._caches.values()):
             return
         if self._engine is None:
@@ -175,32 +180,32 @@ class Scheduler(Actor):
             self._engine = self._make_engine()
         now = self.context.clock.monotonic()
         self._apply_changes(self._engine, now)
-        if self._engine.snapshot.devices is not None and not self._apply_devices(self._engine, now):
+        if self._engine.snapshot.devices is not None and not self._apply_device_changes(self._engine, now):
             return
-        if self._batches >= MAX_BATCHES:
+        if self._batches_in_flight >= MAX_BATCHES:
             return
         outcome = self._engine.schedule(now)
         if self._devices is not None:
-            self._devices.write(outcome)
+            self._devices.start_writes(outcome)
         if outcome:
-            self._batches += 1
-            self.context.task(self._write(outcome), f"batch-{self._batches}")
-        self._plan_wake(self._engine, now)
+            self._batches_in_flight += 1
+            self.context.task(self._write_outcome(outcome), f"batch-{self._batches_in_flight}")
+        self._schedule_next_cycle(self._engine, now)
 
     def _has_pending_pod(self) -> bool:
         """Whether some changed pod has no node. Before the first such pod, no engine is needed."""
         pods = self._caches[PODS.label]
-        views = (pods.get_key(key) for key in self._changed[PODS.label])
-        return any(view is not None and not view.facts(pod_facts).node for view in views)
+        views = (pods.get_key(key) for key in self._changed_keys[PODS.label])
+        return any(view is not None and not view.facts(read_pod_info).node for view in views)
 
-    def _make_engine(self) -> Engine:
+    def _make_engine(self) -> SchedulingEngine:
         """Imports numpy, which blocks the event loop once. In a thread, its timing would make simulations
         irreproducible."""
-        from orchestrator.scheduler.engine import Engine
+        from orchestrator.scheduler.engine import SchedulingEngine
 
-        return Engine(self.context.random, self._owner_selector, self._configuration)
+        return SchedulingEngine(self.context.random, self._get_owner_selector, self._configuration)
 
-    def _owner_selector(self, namespace: str, owner: Owner) -> Object | None:
+    def _get_owner_selector(self, namespace: str, owner: Owner) -> Object | None:
         cache = self._workloads.get(owner.kind)
         view = cache.get(namespace, owner.name) if cache is not None else None
         if view is None:
@@ -210,229 +215,255 @@ class Scheduler(Actor):
 
     # changes from the caches
 
-    def _apply_changes(self, engine: Engine, now: float) -> None:
+    def _apply_changes(self, engine: SchedulingEngine, now: float) -> None:
         from orchestrator.scheduler.volume_facts import (
-            capacity_facts,
-            claim_facts,
-            class_facts,
-            volume_facts,
-            volume_limits,
+            read_capacity_info,
+            read_claim_info,
+            read_class_info,
+            read_volume_info,
+            read_volume_limits,
         )
 
-        for kind in FOLLOWED:
+        for kind in WATCHED_KINDS:
             if kind.label not in self._caches:
                 continue
-            cache, keys = self._caches[kind.label], self._changed[kind.label]
-            self._changed[kind.label] = {}
+            cache, keys = self._caches[kind.label], self._changed_keys[kind.label]
+            self._changed_keys[kind.label] = {}
             for key in keys:
                 view = cache.get_key(key)
                 match kind.label:
                     case "pods":
-                        engine.pod(key, view.facts(pod_facts) if view is not None else None, now)
+                        engine.update_pod(key, view.facts(read_pod_info) if view is not None else None, now)
                     case "nodes":
-                        engine.node(key, view_facts(view) if view is not None else None, now)
+                        engine.update_node(key, node_info_from_view(view) if view is not None else None, now)
                     case "services":
-                        engine.service(key, view.spec.get("selector") if view is not None else None)
+                        engine.update_service(key, view.spec.get("selector") if view is not None else None)
                     case "namespaces":
-                        engine.namespace(key, view.labels if view is not None else None, now)
+                        engine.update_namespace(key, view.labels if view is not None else None, now)
                     case "persistentvolumeclaims":
-                        engine.claim(key, claim_facts(view.object) if view is not None else None, now)
+                        engine.update_claim(key, read_claim_info(view.object) if view is not None else None, now)
                     case "persistentvolumes":
-                        engine.volume(key, volume_facts(view.object) if view is not None else None, now)
+                        engine.update_volume(key, read_volume_info(view.object) if view is not None else None, now)
                     case "storageclasses.storage.k8s.io":
-                        engine.storage_class(key, class_facts(view.object) if view is not None else None, now)
+                        engine.update_storage_class(
+                            key, read_class_info(view.object) if view is not None else None, now
+                        )
                     case "csidrivers.storage.k8s.io":
-                        self._take_driver(engine, key, view, now)
+                        self._on_csi_driver_changed(engine, key, view, now)
                     case "csistoragecapacities.storage.k8s.io":
-                        engine.storage_capacity(key, capacity_facts(view.object) if view is not None else None, now)
+                        engine.update_storage_capacity(
+                            key, read_capacity_info(view.object) if view is not None else None, now
+                        )
                     case "csinodes.storage.k8s.io":
-                        engine.volume_limits(key, volume_limits(view.object) if view is not None else None, now)
+                        engine.update_volume_limits(
+                            key, read_volume_limits(view.object) if view is not None else None, now
+                        )
                     case _:
-                        self._take_budget(engine, key, view)
+                        self._on_budget_changed(engine, key, view)
 
-    def _apply_devices(self, engine: Engine, now: float) -> bool:
+    def _apply_device_changes(self, engine: SchedulingEngine, now: float) -> bool:
         """Watches claims and devices once a pod may need them. Returns False until their caches are complete."""
         if self._devices is None:
             from orchestrator.scheduler.devices.feed import DeviceFeed
 
-            self._devices = DeviceFeed(self.context, self._client, self._informers, self._recorder, self._wake)
-            self._changed |= self._devices.changed
+            self._devices = DeviceFeed(self.context, self._client, self._informers, self._recorder, self._request_cycle)
+            self._changed_keys |= self._devices.changed
             self.context.task(self._devices.start(), "devices")
         if self._devices.ready:
-            self._devices.apply(engine, now)
+            self._devices.apply_changes(engine, now)
         return self._devices.ready
 
-    def _take_driver(self, engine: Engine, name: str, view: View | None, now: float) -> None:
+    def _on_csi_driver_changed(self, engine: SchedulingEngine, name: str, view: View | None, now: float) -> None:
         from orchestrator.scheduler.volume_facts import reports_capacity
 
         reports = view is not None and reports_capacity(view.object)
-        engine.storage_driver(name, reports, now)
-        if reports and LATER.label not in self._caches and not self._following:
-            self._following = True
-            self.context.task(self._follow_later(), "storage capacities")
+        engine.update_storage_driver(name, reports, now)
+        if reports and LAZILY_WATCHED_KIND.label not in self._caches and not self._watching_capacities:
+            self._watching_capacities = True
+            self.context.task(self._watch_storage_capacities(), "storage capacities")
 
-    async def _follow_later(self) -> None:
-        await self._follow(LATER)
-        self._wake()
+    async def _watch_storage_capacities(self) -> None:
+        await self._watch_kind(LAZILY_WATCHED_KIND)
+        self._request_cycle()
 
-    def _take_budget(self, engine: Engine, key: str, view: View | None) -> None:
-        from orchestrator.scheduler.preemption import Budget
+    def _on_budget_changed(self, engine: SchedulingEngine, key: str, view: View | None) -> None:
+        from orchestrator.scheduler.preemption import DisruptionBudget
 
         if view is None:
             engine.budgets.pop(key, None)
             return
         status = view.status
-        engine.budgets[key] = Budget(
+        engine.budgets[key] = DisruptionBudget(
             view.namespace,
             from_label_selector(view.spec.get("selector")),
             status.get("disruptionsAllowed", 0),
             frozenset(status.get("disruptedPods") or ()),
         )
 
-    def _plan_wake(self, engine: Engine, now: float) -> None:
+    def _schedule_next_cycle(self, engine: SchedulingEngine, now: float) -> None:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-        seconds = engine.next_wake(now)
+        seconds = engine.seconds_until_next_cycle(now)
         if seconds == 0.0:
-            self._wake()
+            self._request_cycle()
         elif seconds is not None:
-            self._timer = self.context.send_after(seconds, Cycle())
+            self._timer = self.context.send_after(seconds, RunCycle())
 
     # writes
 
-    async def _write(self, outcome: Outcome) -> None:
+    async def _write_outcome(self, outcome: CycleOutcome) -> None:
         """Sends all requests in one batch, bindings first. Pods keep their room until the results of their bindings are
         known."""
         now = rfc3339(self.context.clock.time())
-        refused = [self._refusal(refusal, now) for refusal in outcome.refusals]
-        bindings = [requests.because(bind(each), each.key, self._revision(each.key)) for each in outcome.assignments]
-        works = [(work, self._volume_writes(work)) for work in outcome.volumes]
-        batch = bindings + [request for many in refused for request in many]
-        batch += [request for _, writes in works for request in writes]
+        unschedulable_requests = [
+            self._report_unschedulable(unschedulable, now) for unschedulable in outcome.unschedulable
+        ]
+        bindings = [
+            requests.attach_cause(build_binding_request(assignment), assignment.key, self._pod_revision(assignment.key))
+            for assignment in outcome.assignments
+        ]
+        volume_requests = [(work, self._build_volume_requests(work)) for work in outcome.volumes]
+        batch = bindings + [request for pod_requests in unschedulable_requests for request in pod_requests]
+        batch += [request for _, writes in volume_requests for request in writes]
         try:
             responses = await self._client.batch(batch)
         except TransportError:
-            responses = [Response(UNANSWERED)] * len(batch)
+            responses = [Response(NO_RESPONSE)] * len(batch)
         codes = [response.code for response in responses[: len(outcome.assignments)]]
-        rest = responses[len(batch) - sum(len(writes) for _, writes in works) :]
-        for work, writes in works:
-            answers, rest = rest[: len(writes)], rest[len(writes) :]
-            refused_by = next((answer for answer in answers if not 200 <= answer.code < 300), None)
-            if refused_by is not None:
-                at = work.assignment
-                await self.context.ref.tell(VolumesFailed(at.key, at.uid, at.node, f"{refused_by.code}"))
-        if UNANSWERED in codes:
-            codes = await outcomes(self._client, self.context.clock, outcome.assignments, bindings)
-        bound = [(each.key, each.uid, each.node, code) for each, code in zip(outcome.assignments, codes, strict=True)]
-        await self.context.ref.tell(Bound(bound))
+        volume_responses = responses[len(batch) - sum(len(writes) for _, writes in volume_requests) :]
+        for work, writes in volume_requests:
+            work_responses, volume_responses = volume_responses[: len(writes)], volume_responses[len(writes) :]
+            failed_response = next((response for response in work_responses if not 200 <= response.code < 300), None)
+            if failed_response is not None:
+                assignment = work.assignment
+                await self.context.ref.tell(
+                    VolumesFailed(assignment.key, assignment.uid, assignment.node, f"{failed_response.code}")
+                )
+        if NO_RESPONSE in codes:
+            codes = await resolve_binding_results(self._client, self.context.clock, outcome.assignments, bindings)
+        results = [
+            (assignment.key, assignment.uid, assignment.node, code)
+            for assignment, code in zip(outcome.assignments, codes, strict=True)
+        ]
+        await self.context.ref.tell(BindingResults(results))
 
-    def _report_bound(self, message: Bound) -> None:
+    def _on_binding_results(self, message: BindingResults) -> None:
         """Records an event for each bound pod and requeues the others, reading them again from the cache."""
         from orchestrator.scheduler.outcome import Assignment
 
-        bound: list[Record] = []
+        events: list[EventRecord] = []
         for key, uid, node, code in message.pods:
-            about = self._about(key, uid)
+            reference = self._pod_reference(key, uid)
             if 200 <= code < 300:
                 text = f"Successfully assigned {key} to {node}"
-                bound.append(record(about, NORMAL, "Scheduled", text, action="Binding"))
+                events.append(build_event_record(reference, NORMAL, "Scheduled", text, action="Binding"))
                 continue
             if self._engine is not None:
-                self._engine.binding_failed(Assignment(key, uid, node), self.context.clock.monotonic())
-            self._recorder.event(about, WARNING, "FailedScheduling", f"binding rejected: {code}", action="Scheduling")
-            self._changed[PODS.label][key] = None
-        self._recorder.events(bound)
+                self._engine.on_binding_failed(Assignment(key, uid, node), self.context.clock.monotonic())
+            self._recorder.event(
+                reference, WARNING, "FailedScheduling", f"binding rejected: {code}", action="Scheduling"
+            )
+            self._changed_keys[PODS.label][key] = None
+        self._recorder.events(events)
 
-    def _volume_writes(self, work: VolumeWork) -> list[Request]:
+    def _build_volume_requests(self, work: VolumeWork) -> list[Request]:
         """The requests that reserve free volumes for a pod's claims, and that set the selected node on claims to
         provision.
 
         A volume is reserved only if it has not changed since the scheduler saw it free.
         """
-        at = work.assignment
-        writes = [take_volume(volume, claim) for volume, claim in work.plan.taken]
-        writes += [select_node(claim, at.node) for claim in work.plan.made if claim.selected_node != at.node]
-        return [requests.because(write, at.key, self._revision(at.key)) for write in writes]
+        assignment = work.assignment
+        writes = [build_reserve_volume_patch(volume, claim) for volume, claim in work.plan.static_bindings]
+        writes += [
+            build_selected_node_patch(claim, assignment.node)
+            for claim in work.plan.to_provision
+            if claim.selected_node != assignment.node
+        ]
+        return [requests.attach_cause(write, assignment.key, self._pod_revision(assignment.key)) for write in writes]
 
-    def _volumes_failed(self, message: VolumesFailed) -> None:
+    def _on_volumes_failed(self, message: VolumesFailed) -> None:
         from orchestrator.scheduler.outcome import Assignment
 
         if self._engine is not None:
-            at = Assignment(message.key, message.uid, message.node)
-            self._engine.volumes_failed(at, self.context.clock.monotonic())
+            assignment = Assignment(message.key, message.uid, message.node)
+            self._engine.on_volumes_failed(assignment, self.context.clock.monotonic())
         text = f"running PreBind plugin VolumeBinding: the write of a claim or volume was refused: {message.message}"
         self._recorder.event(
-            self._about(message.key, message.uid), WARNING, "FailedScheduling", text, action="Scheduling"
+            self._pod_reference(message.key, message.uid), WARNING, "FailedScheduling", text, action="Scheduling"
         )
-        self._changed[PODS.label][message.key] = None
+        self._changed_keys[PODS.label][message.key] = None
 
-    def _revision(self, key: str) -> int:
+    def _pod_revision(self, key: str) -> int:
         view = self._caches[PODS.label].get_key(key)
         return view.revision if view is not None else 0
 
-    def _about(self, key: str, uid: str) -> Involved:
+    def _pod_reference(self, key: str, uid: str) -> InvolvedObject:
         namespace, _, name = key.partition("/")
-        return Involved("v1", "Pod", namespace, name, uid, self._revision(key))
+        return InvolvedObject("v1", "Pod", namespace, name, uid, self._pod_revision(key))
 
-    def _refusal(self, refusal: Refusal, now: str) -> list[Request]:
+    def _report_unschedulable(self, unschedulable: UnschedulablePod, now: str) -> list[Request]:
         """Records the FailedScheduling event, and returns the requests that patch the pod's status and that mark and
         delete each preemption victim."""
-        about = self._about(refusal.key, refusal.uid)
-        self._recorder.event(about, WARNING, "FailedScheduling", refusal.message, action="Scheduling")
-        view = self._caches[PODS.label].get_key(refusal.key)
+        reference = self._pod_reference(unschedulable.key, unschedulable.uid)
+        self._recorder.event(reference, WARNING, "FailedScheduling", unschedulable.message, action="Scheduling")
+        view = self._caches[PODS.label].get_key(unschedulable.key)
         writes: list[Request] = []
-        if view is not None and view.uid == refusal.uid:
-            status = refused_status(view.status, view.generation, refusal, now)
+        if view is not None and view.uid == unschedulable.uid:
+            status = build_unschedulable_status(view.status, view.generation, unschedulable, now)
             if status is not None:
-                writes.append(patch_status(view.namespace, view.name, refusal.uid, status))
-        for pod in refusal.displaced:
-            writes.append(patch_status(pod.namespace, pod.name, pod.uid, {"nominatedNodeName": None}))
-        for victim in refusal.victims:
-            text = f"{about.namespace}/{about.name}: preempting to accommodate a higher priority pod"
-            held = self._caches[PODS.label].get(victim.namespace, victim.name)
-            generation = held.generation if held is not None else 0
-            condition = condition_of("DisruptionTarget", "True", POD_PREEMPTED, text, now, generation)
-            conditions = with_condition(held.status.get("conditions") if held is not None else None, condition)
-            writes.append(patch_status(victim.namespace, victim.name, victim.uid, {"conditions": conditions}))
+                writes.append(build_status_patch(view.namespace, view.name, unschedulable.uid, status))
+        for pod in unschedulable.displaced:
+            writes.append(build_status_patch(pod.namespace, pod.name, pod.uid, {"nominatedNodeName": None}))
+        for victim in unschedulable.victims:
+            text = f"{reference.namespace}/{reference.name}: preempting to accommodate a higher priority pod"
+            victim_view = self._caches[PODS.label].get(victim.namespace, victim.name)
+            generation = victim_view.generation if victim_view is not None else 0
+            condition = build_condition("DisruptionTarget", "True", POD_PREEMPTED, text, now, generation)
+            conditions = replace_condition(
+                victim_view.status.get("conditions") if victim_view is not None else None, condition
+            )
+            writes.append(build_status_patch(victim.namespace, victim.name, victim.uid, {"conditions": conditions}))
             writes.append(requests.delete(PODS, victim.name, victim.namespace, uid=victim.uid))
-            gone = Involved("v1", "Pod", victim.namespace, victim.name, victim.uid)
-            self._recorder.event(gone, NORMAL, "Preempted", f"Preempted by pod {refusal.uid} on node {victim.node}")
-        return [requests.because(write, refusal.key, about.revision) for write in writes]
+            victim_reference = InvolvedObject("v1", "Pod", victim.namespace, victim.name, victim.uid)
+            self._recorder.event(
+                victim_reference, NORMAL, "Preempted", f"Preempted by pod {unschedulable.uid} on node {victim.node}"
+            )
+        return [requests.attach_cause(write, unschedulable.key, reference.revision) for write in writes]
 
 
-def _pod_keys(old: View | None, new: View | None) -> Iterable[str]:
-    if old is not None and new is not None and same_to_scheduler(old, new):
+def _pod_change_keys(old: View | None, new: View | None) -> Iterable[str]:
+    if old is not None and new is not None and is_pod_unchanged(old, new):
         return ()
     view = new or old
     return (view.key,) if view is not None else ()
 
 
-def _own_keys(old: View | None, new: View | None) -> Iterable[str]:
+def _object_keys(old: View | None, new: View | None) -> Iterable[str]:
     view = new or old
     return (view.key,) if view is not None else ()
 
 
-def _node_keys(old: View | None, new: View | None) -> Iterable[str]:
-    return () if old is not None and new is not None and same_node(old, new) else _own_keys(old, new)
+def _node_change_keys(old: View | None, new: View | None) -> Iterable[str]:
+    return () if old is not None and new is not None and is_node_unchanged(old, new) else _object_keys(old, new)
 
 
-def _label_keys(old: View | None, new: View | None) -> Iterable[str]:
+def _label_change_keys(old: View | None, new: View | None) -> Iterable[str]:
     if old is not None and new is not None and old.labels == new.labels:
         return ()
-    return _own_keys(old, new)
+    return _object_keys(old, new)
 
 
-_KEYS = {
-    NAMESPACES.label: _label_keys,
-    SERVICES.label: _own_keys,
-    STORAGECLASSES.label: _own_keys,
-    CSIDRIVERS.label: _own_keys,
-    CSISTORAGECAPACITIES.label: _own_keys,
-    CSINODES.label: _own_keys,
-    PERSISTENTVOLUMES.label: _own_keys,
-    PERSISTENTVOLUMECLAIMS.label: _own_keys,
-    PODDISRUPTIONBUDGETS.label: _own_keys,
-    NODES.label: _node_keys,
-    PODS.label: _pod_keys,
+_KEY_FUNCTIONS = {
+    NAMESPACES.label: _label_change_keys,
+    SERVICES.label: _object_keys,
+    STORAGECLASSES.label: _object_keys,
+    CSIDRIVERS.label: _object_keys,
+    CSISTORAGECAPACITIES.label: _object_keys,
+    CSINODES.label: _object_keys,
+    PERSISTENTVOLUMES.label: _object_keys,
+    PERSISTENTVOLUMECLAIMS.label: _object_keys,
+    PODDISRUPTIONBUDGETS.label: _object_keys,
+    NODES.label: _node_change_keys,
+    PODS.label: _pod_change_keys,
 }

@@ -32,12 +32,12 @@ class PodClass:
     labels: Labels
     columns: dict[int, int] = field(default_factory=dict)
     terminating: dict[int, int] = field(default_factory=dict)
-    counters: list[Counter] = field(default_factory=list)
+    counters: list[SelectorCounter] = field(default_factory=list)
     version: int = -1
 
 
 @dataclass(slots=True, eq=False)
-class Counter:
+class SelectorCounter:
     """The pods on each node that match all ``selectors``. Topology spread ignores terminating pods, affinity counts
     them."""
 
@@ -64,14 +64,14 @@ TermKey = tuple[str, str, str, int]
 ANTI_AFFINITY, AFFINITY, PREFERRED = "anti", "affinity", "preferred"
 
 
-class Counters:
+class PodCounters:
     """All counters and all terms of placed pods in one snapshot."""
 
     def __init__(self, capacity: int, namespace_labels: NamespaceLabels) -> None:
         self._capacity = capacity
         self._namespace_labels = namespace_labels
         self._classes: dict[ClassKey, PodClass] = {}
-        self._counters: OrderedDict[tuple[str, ...], Counter] = OrderedDict()
+        self._counters: OrderedDict[tuple[str, ...], SelectorCounter] = OrderedDict()
         self._version = 0
         self._terms: dict[TermKey, ExistingTerm] = {}
         self._terms_version = 0
@@ -87,10 +87,10 @@ class Counters:
 
     def class_of(self, namespace: str, labels: Labels) -> PodClass:
         key = (namespace, frozenset(labels.items()))
-        found = self._classes.get(key)
-        if found is None:
-            found = self._classes[key] = PodClass(namespace, labels)
-        return found
+        pod_class = self._classes.get(key)
+        if pod_class is None:
+            pod_class = self._classes[key] = PodClass(namespace, labels)
+        return pod_class
 
     def add(self, pods: PodClass, column: int, terms: PodTerms, *, terminating: bool, count: int = 1) -> None:
         """Adds ``count`` pods of the class to the node; a negative count removes them."""
@@ -98,7 +98,7 @@ class Counters:
         tally[column] = tally.get(column, 0) + count
         if not tally[column]:
             del tally[column]
-        for counter in self._matching(pods):
+        for counter in self._matching_counters(pods):
             if counter.terminating or not terminating:
                 counter.counts[column] += count
         if terms:
@@ -108,7 +108,7 @@ class Counters:
 
     def terminate(self, pods: PodClass, column: int) -> None:
         """Counts one pod of the class on the node as terminating from now on."""
-        for counter in self._matching(pods):
+        for counter in self._matching_counters(pods):
             if not counter.terminating:
                 counter.counts[column] -= 1
         pods.terminating[column] = pods.terminating.get(column, 0) + 1
@@ -116,21 +116,23 @@ class Counters:
         if not pods.columns[column]:
             del pods.columns[column]
 
-    def _matching(self, pods: PodClass) -> list[Counter]:
-        if pods.version != self._version:
-            pods.counters = [
-                c for c in self._counters.values() if c.matches(pods.namespace, pods.labels, self._namespace_labels)
+    def _matching_counters(self, pod_class: PodClass) -> list[SelectorCounter]:
+        if pod_class.version != self._version:
+            pod_class.counters = [
+                c
+                for c in self._counters.values()
+                if c.matches(pod_class.namespace, pod_class.labels, self._namespace_labels)
             ]
-            pods.version = self._version
-        return pods.counters
+            pod_class.version = self._version
+        return pod_class.counters
 
     def counts(self, selectors: Sequence[PodSelector], *, terminating: bool) -> Counts:
         """The number of pods on each node that match all selectors. This is the live array: do not write to it."""
         key = (str(terminating), *(selector.key for selector in selectors))
         counter = self._counters.get(key)
         if counter is None:
-            counter = Counter(tuple(selectors), terminating, np.zeros(self._capacity, np.int32))
-            self._count(counter)
+            counter = SelectorCounter(tuple(selectors), terminating, np.zeros(self._capacity, np.int32))
+            self._recount_pods(counter)
             self._counters[key] = counter
             self._version += 1
             if len(self._counters) > MAX_COUNTERS:
@@ -139,11 +141,13 @@ class Counters:
             self._counters.move_to_end(key)
         return counter.counts
 
-    def _count(self, counter: Counter) -> None:
+    def _recount_pods(self, counter: SelectorCounter) -> None:
         counter.counts[:] = 0
-        for pods in self._classes.values():
-            if counter.matches(pods.namespace, pods.labels, self._namespace_labels):
-                for tally in (pods.columns, pods.terminating) if counter.terminating else (pods.columns,):
+        for pod_class in self._classes.values():
+            if counter.matches(pod_class.namespace, pod_class.labels, self._namespace_labels):
+                for tally in (
+                    (pod_class.columns, pod_class.terminating) if counter.terminating else (pod_class.columns,)
+                ):
                     for column, count in tally.items():
                         counter.counts[column] += count
 
@@ -168,8 +172,8 @@ class Counters:
     def existing_terms(self, namespace: str, labels: Labels) -> tuple[tuple[str, ExistingTerm], ...]:
         """(role, term) for all terms of placed pods that select a pod with this namespace and these labels."""
         key = (namespace, frozenset(labels.items()))
-        known = self._term_matches.get(key)
-        if known is None or known[0] != self._terms_version:
+        cached = self._term_matches.get(key)
+        if cached is None or cached[0] != self._terms_version:
             if len(self._term_matches) > MAX_COUNTERS:
                 self._term_matches.clear()
             matching = tuple(
@@ -177,8 +181,8 @@ class Counters:
                 for key, existing in self._terms.items()
                 if existing.term.pods.matches(namespace, labels, self._namespace_labels)
             )
-            known = self._term_matches[key] = (self._terms_version, matching)
-        return known[1]
+            cached = self._term_matches[key] = (self._terms_version, matching)
+        return cached[1]
 
     def namespace_changed(self) -> None:
         """Recounts everything that depends on a namespace selector, after the labels of a namespace changed."""
@@ -186,10 +190,10 @@ class Counters:
         self._terms_version += 1
         for counter in self._counters.values():
             if any(selector.namespace_selector is not None for selector in counter.selectors):
-                self._count(counter)
+                self._recount_pods(counter)
 
 
-def totals(
+def sum_by_domain(
     counts: NDArray[np.int32] | NDArray[np.int64], domains: NDArray[np.int64], where: NDArray[np.bool_] | None = None
 ) -> NDArray[np.int64]:
     """The sum of ``counts`` for each domain. Domain 0 stands for nodes without the label: its sum is 0."""

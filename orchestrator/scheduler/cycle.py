@@ -1,4 +1,4 @@
-"""Scheduling cycles: one pod (``schedule``), or a run of identical pods that share their cost (``Run``).
+"""Scheduling cycles: one pod (``schedule_pod``), or a run of identical pods that share their cost (``SchedulingRun``).
 
 Filters and scores are evaluated once for all nodes. Each pod of the run then goes to the best node, and only what this
 changes is evaluated again: the score of that node, and the domains of cluster-wide plugins. Ties are broken at random:
@@ -13,8 +13,8 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from orchestrator.scheduler.decision import Decision, Diagnosis, Rejections
-from orchestrator.scheduler.fractions import Keys, fractions
+from orchestrator.scheduler.decision import Diagnosis, FilterResults, SchedulingDecision
+from orchestrator.scheduler.fractions import FloatScores, random_fractions
 from orchestrator.scheduler.framework import (
     Filter,
     FilterSession,
@@ -26,14 +26,14 @@ from orchestrator.scheduler.framework import (
     Weighted,
     normalized,
 )
-from orchestrator.scheduler.plugins.hard_groups import HardGroups
-from orchestrator.scheduler.plugins.spread_groups import Key, SpreadGroups
-from orchestrator.scheduler.plugins.topology_spread import HardSession, SoftSession
+from orchestrator.scheduler.plugins.hard_groups import HardSpreadGroups
+from orchestrator.scheduler.plugins.spread_groups import GroupKey, SoftSpreadGroups
+from orchestrator.scheduler.plugins.topology_spread import HardSpreadSession, SoftSpreadSession
 from orchestrator.scheduler.score_table import BLOCKED, ScoreTable
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
 
-GROUPED_RUN = 4
+MIN_GROUPED_RUN = 4
 """For runs of fewer pods, grouping the nodes costs more than it saves."""
 MAX_RUN = 512
 """The most pods that one evaluation of filters and scores (a run) places. The snapshot is updated between runs."""
@@ -42,17 +42,17 @@ Heap = list[tuple[float, int]]
 """(negative sum of score and tie-breaking fraction, column)"""
 
 
-def schedule(snapshot: Snapshot, shape: Shape, profile: Profile, ties: random.Random) -> Decision:
+def schedule_pod(snapshot: Snapshot, shape: Shape, profile: Profile, ties: random.Random) -> SchedulingDecision:
     """Chooses a node for one pod of the shape. Does not change the snapshot."""
-    run = Run(snapshot, shape, profile, ties)
+    run = SchedulingRun(snapshot, shape, profile, ties)
     columns = run.place(1)
     if not columns:
-        return Decision("", diagnosis=run.diagnosis)
-    return Decision(snapshot.names[columns[0]], score=run.last_score)
+        return SchedulingDecision("", diagnosis=run.diagnosis)
+    return SchedulingDecision(snapshot.names[columns[0]], score=run.last_score)
 
 
 @dataclass(slots=True)
-class _Static:
+class _StaticScore:
     """A normalized score that depends only on Node objects, not on pods. It changes when the last node with the highest
     raw score drops out."""
 
@@ -61,7 +61,7 @@ class _Static:
     holders: int
 
 
-class Run:
+class SchedulingRun:
     """Places pods of one shape. The snapshot must not change during a run."""
 
     def __init__(self, snapshot: Snapshot, shape: Shape, profile: Profile, ties: random.Random) -> None:
@@ -70,25 +70,25 @@ class Run:
         self._ties = ties
         filters = [plugin for plugin in profile.filters if plugin.applies(shape, snapshot)]
         self._scores = [weighted for weighted in profile.scores if weighted.plugin.applies(shape, snapshot)]
-        self._nodewise = [plugin for plugin in filters if plugin.scope is Scope.NODE]
+        self._node_filters = [plugin for plugin in filters if plugin.scope is Scope.NODE]
         self._filter_sessions: list[FilterSession] = []
         self.repeatable = True
         """False: some plugin cannot be updated after each placed pod, so the run ends with its first pod."""
-        self._reject(filters)
-        self._jitter = fractions(ties, snapshot.size)
+        self._run_filters(filters)
+        self._jitter = random_fractions(ties, snapshot.size)
         self.last_score = 0
 
-    def _reject(self, filters: list[Filter]) -> None:
+    def _run_filters(self, filters: list[Filter]) -> None:
         snapshot, shape = self._snapshot, self._shape
-        rejections = Rejections(snapshot.present[: snapshot.size])
+        rejections = FilterResults(snapshot.present[: snapshot.size])
         for plugin in filters:
             reason = plugin.refuses(shape, snapshot)
             if reason:
-                rejections.refuse(plugin.name, reason)
+                rejections.reject_all(plugin.name, reason)
                 filters = []
                 break
         nodes = Nodes(snapshot, shape)
-        self._locally_feasible: Mask = rejections.open.copy()
+        self._locally_feasible: Mask = rejections.feasible.copy()
         """The nodes that pass all filters except the cluster-wide ones, whose results can change during a run."""
         for plugin in filters:
             session = plugin.session(shape, snapshot) if plugin.scope is Scope.CLUSTER else None
@@ -97,11 +97,11 @@ class Run:
             elif plugin.scope is Scope.CLUSTER:
                 self.repeatable = False
             blocks = session.blocks() if session is not None else plugin.blocks(shape, nodes)
-            rejections.add(plugin.name, blocks)
+            rejections.add_blocks(plugin.name, blocks)
             if session is None:
                 for block in blocks:
                     self._locally_feasible &= ~block.nodes
-        self.feasible: Mask = rejections.open
+        self.feasible: Mask = rejections.feasible
         """The nodes that can take the next pod."""
         self.diagnosis: Diagnosis = rejections.diagnosis
 
@@ -110,27 +110,27 @@ class Run:
         to the snapshot and starts a new run."""
         if not self.feasible.any():
             return []
-        self._score()
+        self._run_scores()
         if not self.repeatable:
             count = 1
         if self._filter_sessions or self._score_sessions:
-            grouped = self._place_grouped(count) if count >= GROUPED_RUN else None
+            grouped = self._place_grouped(count) if count >= MIN_GROUPED_RUN else None
             return grouped if grouped is not None else self._place_coupled(count)
         return self._place_independent(count)
 
-    def totals(self) -> Ints:
+    def total_scores(self) -> Ints:
         """The current final scores; ``BLOCKED`` for infeasible nodes."""
-        self._score()
+        self._run_scores()
         total = self._local_scores.copy()
         for weight, session in self._score_sessions:
             total += weight * session.scores(self.feasible)
         return np.where(self.feasible, total, BLOCKED)
 
-    def _score(self) -> None:
+    def _run_scores(self) -> None:
         nodes = Nodes(self._snapshot, self._shape)
         self._score_sessions: list[tuple[int, ScoreSession]] = []
-        self._statics: list[_Static] = []
-        plain: list[Weighted] = []
+        self._static_scores: list[_StaticScore] = []
+        node_scores: list[Weighted] = []
         fixed = np.zeros(self._snapshot.size, np.int64)
         for weighted in self._scores:
             plugin = weighted.plugin
@@ -138,21 +138,21 @@ class Run:
             if session is not None:
                 self._score_sessions.append((weighted.weight, session))
             elif plugin.scope is Scope.NODE and plugin.normalize is Normalize.NONE:
-                plain.append(weighted)
+                node_scores.append(weighted)
             else:
                 self.repeatable = self.repeatable and plugin.scope is Scope.STATIC
-                fixed += weighted.weight * self._fixed(weighted, nodes)
-        self._table = ScoreTable(self._snapshot, self._shape, self._nodewise, plain)
+                fixed += weighted.weight * self._compute_fixed_score(weighted, nodes)
+        self._table = ScoreTable(self._snapshot, self._shape, self._node_filters, node_scores)
         self._fixed_sum = fixed
-        self._local_scores: Ints = self._table.first(self._locally_feasible) + fixed
+        self._local_scores: Ints = self._table.initial_scores(self._locally_feasible) + fixed
 
-    def _fixed(self, weighted: Weighted, nodes: Nodes) -> Ints:
+    def _compute_fixed_score(self, weighted: Weighted, nodes: Nodes) -> Ints:
         plugin = weighted.plugin
         raw = plugin.score(self._shape, nodes)
         if plugin.normalize is not Normalize.NONE:
-            some = raw[self.feasible]
-            highest = int(some.max(initial=0))
-            self._statics.append(_Static(raw, highest, int((some == highest).sum())))
+            feasible_scores = raw[self.feasible]
+            highest = int(feasible_scores.max(initial=0))
+            self._static_scores.append(_StaticScore(raw, highest, int((feasible_scores == highest).sum())))
         return normalized(raw, self.feasible, plugin.normalize)
 
     # each score depends on its node alone
@@ -160,23 +160,23 @@ class Run:
     def _place_independent(self, count: int) -> list[int]:
         """Keeps a heap of the ``count`` best nodes. No other node can overtake them, since only scores of chosen nodes
         change."""
-        heap = self._heap(count)
+        heap = self._build_heap(count)
         columns: list[int] = []
         while heap and len(columns) < count:
             key, column = heap[0]
             columns.append(column)
             self.last_score = int(-key // 1)
-            score = self._table.after_one_more(column)
+            score = self._table.add_pod_and_score(column)
             if score != BLOCKED:
                 heapq.heapreplace(heap, (-(score + int(self._fixed_sum[column]) + self._ties.random()), column))
                 continue
             heapq.heappop(heap)
             self.feasible[column] = False
-            if self._lost_highest(column):
+            if self._drop_highest_holder(column):
                 return columns
         return columns
 
-    def _heap(self, count: int, candidates: Ints | None = None) -> Heap:
+    def _build_heap(self, count: int, candidates: Ints | None = None) -> Heap:
         """The best ``count`` candidates, best first. ``candidates`` None: all feasible nodes."""
         if candidates is None:
             candidates = np.flatnonzero(self.feasible)
@@ -187,11 +187,11 @@ class Run:
         order = np.argsort(-keys)
         return list(zip((-keys[order]).tolist(), candidates[order].tolist(), strict=True))
 
-    def _lost_highest(self, column: int) -> bool:
+    def _drop_highest_holder(self, column: int) -> bool:
         """Whether the node was the last one with a plugin's highest raw score. If so, all scores change and the run
         must end."""
         lost = False
-        for static in self._statics:
+        for static in self._static_scores:
             if static.raw[column] == static.highest:
                 static.holders -= 1
                 lost = lost or (static.holders == 0 and bool(static.highest))
@@ -202,13 +202,13 @@ class Run:
     def _place_grouped(self, count: int) -> list[int] | None:
         """The columns of the chosen nodes. None if several plugins look at topology domains, or if there are too many
         groups of nodes with equal scores."""
-        weight, groups = self._groups()
+        weight, groups = self._group_nodes()
         if groups is None:
             return None
-        heaps = {key: self._heap(count, columns) for key, columns in groups.members.items()}
+        heaps = {key: self._build_heap(count, columns) for key, columns in groups.members.items()}
         columns: list[int] = []
         while len(columns) < count:
-            best, key = _best_group(heaps, weight, groups)
+            best, key = _find_best_group(heaps, weight, groups)
             if key is None:
                 break
             self.last_score = int(best // 1)
@@ -216,37 +216,37 @@ class Run:
             columns.append(column)
             if not heaps[key]:
                 del heaps[key]
-            moved = groups.placed(column, key)
-            score = self._table.after_one_more(column)
+            moved = groups.on_pod_placed(column, key)
+            score = self._table.add_pod_and_score(column)
             if score != BLOCKED:
                 entry = (-(score + int(self._fixed_sum[column]) + self._ties.random()), column)
                 heapq.heappush(heaps.setdefault(moved, []), entry)
                 continue
             self.feasible[column] = False
-            groups.weigh(self.feasible)
-            if self._lost_highest(column):
+            groups.update_weights(self.feasible)
+            if self._drop_highest_holder(column):
                 break
         return columns
 
-    def _groups(self) -> tuple[int, SpreadGroups | HardGroups | None]:
+    def _group_nodes(self) -> tuple[int, SoftSpreadGroups | HardSpreadGroups | None]:
         """The weight of the groups' scores, and the groups of nodes; the groups are None if this run cannot use any."""
         if not self._filter_sessions and len(self._score_sessions) == 1:
             weight, soft = self._score_sessions[0]
-            return weight, soft.groups(self.feasible) if isinstance(soft, SoftSession) else None
+            return weight, soft.group_nodes(self.feasible) if isinstance(soft, SoftSpreadSession) else None
         if self._score_sessions or len(self._filter_sessions) != 1 or not self._has_uniform_scores():
             return 0, None
         hard = self._filter_sessions[0]
-        return 1, hard.groups(self._locally_feasible) if isinstance(hard, HardSession) else None
+        return 1, hard.group_nodes(self._locally_feasible) if isinstance(hard, HardSpreadSession) else None
 
     def _has_uniform_scores(self) -> bool:
         """Whether all raw scores are equal, so that normalized scores do not depend on which nodes are feasible."""
-        scores = [static.raw[self._locally_feasible] for static in self._statics]
+        scores = [static.raw[self._locally_feasible] for static in self._static_scores]
         return all(bool((raw == raw[:1]).all()) for raw in scores)
 
     # all other cases, where placing a pod can change the score of every node
 
     def _place_coupled(self, count: int) -> list[int]:
-        keys: Keys = np.where(self.feasible, self._local_scores + self._jitter, -np.inf)
+        keys: FloatScores = np.where(self.feasible, self._local_scores + self._jitter, -np.inf)
         columns: list[int] = []
         while len(columns) < count:
             total = keys
@@ -263,17 +263,17 @@ class Run:
                 session.placed(column)
             if len(columns) == count:
                 break
-            if not self._update_after(column, keys):
+            if not self._update_after_placement(column, keys):
                 break
         return columns
 
-    def _update_after(self, column: int, keys: Keys) -> bool:
+    def _update_after_placement(self, column: int, keys: FloatScores) -> bool:
         """Updates scores and feasibility after a pod was placed on the node at index ``column``. False: stop here."""
-        score = self._table.after_one_more(column)
+        score = self._table.add_pod_and_score(column)
         if score == BLOCKED:
             self._locally_feasible[column] = self.feasible[column] = False
             keys[column] = -np.inf
-            if self._lost_highest(column):
+            if self._drop_highest_holder(column):
                 return False
         else:
             self._local_scores[column] = score + int(self._fixed_sum[column])
@@ -288,25 +288,27 @@ class Run:
                 feasible &= ~block.nodes
         return self._set_feasible(feasible, keys)
 
-    def _set_feasible(self, feasible: Mask, keys: Keys) -> bool:
+    def _set_feasible(self, feasible: Mask, keys: FloatScores) -> bool:
         """Applies the changed results of cluster-wide filters. False: the run must end."""
         closed = np.flatnonzero(self.feasible & ~feasible)
         opened = np.flatnonzero(feasible & ~self.feasible)
         self.feasible = feasible
         keys[closed] = -np.inf
         keys[opened] = self._local_scores[opened] + self._jitter[opened]
-        for static in self._statics:
+        for static in self._static_scores:
             if len(opened) and int(static.raw[opened].max()) > static.highest:
                 return False
             static.holders += int((static.raw[opened] == static.highest).sum())
-        return sum(self._lost_highest(column) for column in closed.tolist()) == 0
+        return sum(self._drop_highest_holder(column) for column in closed.tolist()) == 0
 
 
-def _best_group(heaps: dict[Key, Heap], weight: int, groups: SpreadGroups | HardGroups) -> tuple[float, Key | None]:
+def _find_best_group(
+    heaps: dict[GroupKey, Heap], weight: int, groups: SoftSpreadGroups | HardSpreadGroups
+) -> tuple[float, GroupKey | None]:
     """The score of the best feasible node of all groups, and its group."""
     keys = list(heaps)
-    best, found = -np.inf, None
+    best, best_key = -np.inf, None
     for key, score in zip(keys, groups.scores(keys), strict=True):
         if score is not None and weight * score - heaps[key][0][0] > best:
-            best, found = weight * score - heaps[key][0][0], key
-    return best, found
+            best, best_key = weight * score - heaps[key][0][0], key
+    return best, best_key

@@ -1,4 +1,4 @@
-"""The result of scheduling a pod: a node, or the reasons why none fits, in kube-scheduler's words."""
+"""The result of scheduling a pod: a node, or the reasons why none fits, with kube-scheduler's messages."""
 
 from __future__ import annotations
 
@@ -32,41 +32,44 @@ class Diagnosis:
         prefix = f"0/{self.nodes} nodes are available:"
         if self.prefilter:
             return f"{prefix} {self.prefilter}."
-        return f"{prefix} {histogram(self.reasons.items())}."
+        return f"{prefix} {format_reason_counts(self.reasons.items())}."
 
 
-def histogram(reasons: Iterable[tuple[str, int]]) -> str:
-    """``1 Insufficient cpu, 2 node(s) were unschedulable``: sorted as strings, as upstream does."""
+def format_reason_counts(reasons: Iterable[tuple[str, int]]) -> str:
+    """Format reasons with their node counts: ``1 Insufficient cpu, 2 node(s) were unschedulable``.
+
+    The entries are sorted as strings, as upstream does.
+    """
     return ", ".join(sorted(f"{count} {reason}" for reason, count in reasons))
 
 
 @dataclass(frozen=True, slots=True)
-class Decision:
-    """``node`` is "" when the pod is unschedulable; then ``diagnosis`` says why."""
+class SchedulingDecision:
+    """The node chosen for a pod. ``node`` is "" when the pod is unschedulable; then ``diagnosis`` says why."""
 
     node: str
     score: int = 0
     diagnosis: Diagnosis | None = None
 
 
-class Rejections:
+class FilterResults:
     """Collects the results of filters in order. A node counts only for the first filter that rejects it."""
 
     def __init__(self, present: Mask) -> None:
-        self.open: Mask = present.copy()
+        self.feasible: Mask = present.copy()
         self.diagnosis = Diagnosis(int(present.sum()), resolvable=present.copy())
 
-    def refuse(self, plugin: str, reason: str) -> None:
+    def reject_all(self, plugin: str, reason: str) -> None:
         """Rejects all nodes. Preemption would not help."""
         self.diagnosis.plugins.add(plugin)
         self.diagnosis.prefilter = reason
-        self.diagnosis.resolvable = np.zeros_like(self.open)
-        self.open = np.zeros_like(self.open)
+        self.diagnosis.resolvable = np.zeros_like(self.feasible)
+        self.feasible = np.zeros_like(self.feasible)
 
-    def add(self, plugin: str, blocks: Iterable[Block]) -> None:
-        still = self.open.copy()
+    def add_blocks(self, plugin: str, blocks: Iterable[Block]) -> None:
+        still_feasible = self.feasible.copy()
         for block in blocks:
-            rejected = block.nodes & self.open
+            rejected = block.nodes & self.feasible
             count = int(rejected.sum())
             if not count:
                 continue
@@ -76,5 +79,5 @@ class Rejections:
             assert self.diagnosis.resolvable is not None
             if block.resolvable is not True:
                 self.diagnosis.resolvable &= ~rejected | block.resolvable
-            still &= ~rejected
-        self.open = still
+            still_feasible &= ~rejected
+        self.feasible = still_feasible

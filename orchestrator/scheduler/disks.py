@@ -9,31 +9,31 @@ import msgspec
 from orchestrator.apimachinery.encoded import Object
 
 
-class Disk(msgspec.Struct, frozen=True, array_like=True):
+class DiskUse(msgspec.Struct, frozen=True, array_like=True):
     """Two pods on a node conflict over a disk unless both only read it and ``shared_readers`` allows that."""
 
     identity: tuple[str, ...]
     read_only: bool
     shared_readers: bool = True
 
-    def clashes(self, other: Disk) -> bool:
+    def clashes(self, other: DiskUse) -> bool:
         if self.identity != other.identity:
             return False
         return not (self.read_only and other.read_only and self.shared_readers)
 
 
-def disks(spec: Object) -> tuple[Disk, ...]:
-    return tuple(disk for volume in spec.get("volumes", ()) for disk in _disks(volume))
+def read_pod_disks(spec: Object) -> tuple[DiskUse, ...]:
+    return tuple(disk for volume in spec.get("volumes", ()) for disk in _read_volume_disks(volume))
 
 
-def _disks(volume: Object) -> Iterable[Disk]:
+def _read_volume_disks(volume: Object) -> Iterable[DiskUse]:
     if gce := volume.get("gcePersistentDisk"):
-        yield Disk(("gce", gce["pdName"]), bool(gce.get("readOnly")))
+        yield DiskUse(("gce", gce["pdName"]), bool(gce.get("readOnly")))
     elif ebs := volume.get("awsElasticBlockStore"):
-        yield Disk(("ebs", ebs["volumeID"]), bool(ebs.get("readOnly")), shared_readers=False)
+        yield DiskUse(("ebs", ebs["volumeID"]), bool(ebs.get("readOnly")), shared_readers=False)
     elif iscsi := volume.get("iscsi"):
-        yield Disk(("iscsi", iscsi["iqn"]), bool(iscsi.get("readOnly")))
+        yield DiskUse(("iscsi", iscsi["iqn"]), bool(iscsi.get("readOnly")))
     elif rbd := volume.get("rbd"):
         for monitor in rbd["monitors"]:
             identity = ("rbd", monitor, rbd.get("pool") or "rbd", rbd["image"])
-            yield Disk(identity, bool(rbd.get("readOnly")))
+            yield DiskUse(identity, bool(rbd.get("readOnly")))

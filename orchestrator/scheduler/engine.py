@@ -1,4 +1,4 @@
-"""The scheduler without I/O and clock: objects go in, bindings and refusals come out.
+"""The scheduler without I/O and clock: objects go in, bindings and unschedulable pods come out.
 
 A pod that was given a node is assumed to be there until the watch shows it bound or the caller reports that the binding
 failed. After a failure the pod is removed from the node and waits for its backoff.
@@ -13,23 +13,23 @@ from itertools import groupby
 from typing import TYPE_CHECKING
 
 from orchestrator.scheduler.configuration import SchedulerConfiguration, default_configuration
-from orchestrator.scheduler.cycle import MAX_RUN, Run
+from orchestrator.scheduler.cycle import MAX_RUN, SchedulingRun
 from orchestrator.scheduler.decision import Diagnosis
 from orchestrator.scheduler.framework import Profile
-from orchestrator.scheduler.hints import Change, Event
-from orchestrator.scheduler.node_facts import NodeFacts
-from orchestrator.scheduler.outcome import Assignment, ClaimWork, Outcome, Refusal, VolumeWork
+from orchestrator.scheduler.hints import ChangeKind, ClusterEvent
+from orchestrator.scheduler.node_facts import NodeInfo
+from orchestrator.scheduler.outcome import Assignment, ClaimWork, CycleOutcome, UnschedulablePod, VolumeWork
 from orchestrator.scheduler.plugins.volume_binding import plan_volumes
-from orchestrator.scheduler.pod_facts import PodFacts
-from orchestrator.scheduler.preemption import Budget, Preemption, preempt
-from orchestrator.scheduler.profiles import profiles
-from orchestrator.scheduler.queue import QueueStatistics, SchedulingQueue, Waiting
+from orchestrator.scheduler.pod_facts import PodInfo
+from orchestrator.scheduler.preemption import DisruptionBudget, PreemptionResult, find_preemption
+from orchestrator.scheduler.profiles import build_profiles
+from orchestrator.scheduler.queue import QueuedPod, QueueStatistics, SchedulingQueue
 from orchestrator.scheduler.shape import DEFAULT_SCHEDULER, Shape
-from orchestrator.scheduler.shapes import Shapes
-from orchestrator.scheduler.siblings import OwnerSelector, Siblings
+from orchestrator.scheduler.shapes import ShapeCache
+from orchestrator.scheduler.siblings import OwnerSelector, SiblingIndex
 from orchestrator.scheduler.snapshot import Placed, Snapshot
 from orchestrator.scheduler.volume_bindings import VolumeBindings
-from orchestrator.scheduler.volume_facts import CapacityFacts, ClaimFacts, ClassFacts, VolumeFacts
+from orchestrator.scheduler.volume_facts import ClaimInfo, StorageCapacityInfo, StorageClassInfo, VolumeInfo
 from orchestrator.scheduler.volumes import VolumePlan
 
 if TYPE_CHECKING:
@@ -50,7 +50,7 @@ class EngineStatistics:
     queue: QueueStatistics
 
 
-class Engine:
+class SchedulingEngine:
     """Owns the snapshot and the queue. All calls take ``now`` in seconds of the same clock."""
 
     def __init__(
@@ -61,263 +61,271 @@ class Engine:
     ) -> None:
         configuration = configuration or default_configuration()
         self.snapshot = Snapshot()
-        self.budgets: dict[str, Budget] = {}
+        self.budgets: dict[str, DisruptionBudget] = {}
         """PodDisruptionBudgets by key."""
         self._random = random_
         self._queue = SchedulingQueue(configuration.backoff_seconds, configuration.backoff_max_seconds)
-        self._siblings = Siblings(owner_selector)
-        self._profiles: Mapping[str, Profile] = {each.scheduler: each for each in profiles(configuration)}
-        self._bindings = VolumeBindings(self.snapshot.volumes)
+        self._siblings = SiblingIndex(owner_selector)
+        self._profiles: Mapping[str, Profile] = {
+            profile.scheduler: profile for profile in build_profiles(configuration)
+        }
+        self._volume_bindings = VolumeBindings(self.snapshot.volumes)
         self._claims: ClaimBindings | None = None
-        self._known: dict[str, tuple[str, Shape, bool]] = {}
+        self._known_pods: dict[str, tuple[str, Shape, bool]] = {}
         """Pod key -> (uid, shape, whether it is on a node). A pod without a node is queued, or held back by gates."""
-        self._assumed: dict[str, Waiting] = {}
-        self._shapes = Shapes(self._siblings, self._profiles)
+        self._assumed: dict[str, QueuedPod] = {}
+        self._shapes = ShapeCache(self._siblings, self._profiles)
 
     # updates from the watch
 
-    def node(self, name: str, facts: NodeFacts | None, now: float) -> None:
+    def update_node(self, name: str, info: NodeInfo | None, now: float) -> None:
         column = self.snapshot.columns.get(name)
         before = self.snapshot.facts[column] if column is not None else None
-        if before == facts:
+        if before == info:
             return
-        if facts is None:
+        if info is None:
             self.snapshot.remove_node(name)
             if self.snapshot.devices is not None:
                 self.snapshot.devices.forget_nodes()
-            self._wake(Event(Change.NODE_GONE, before=before), now)
+            self._requeue_on_event(ClusterEvent(ChangeKind.NODE_GONE, before=before), now)
         else:
-            self.snapshot.set_node(facts)
-            self._wake(Event(Change.NODE, node=facts, before=before), now)
+            self.snapshot.set_node(info)
+            self._requeue_on_event(ClusterEvent(ChangeKind.NODE, node=info, before=before), now)
 
-    def _wake(self, event: Event, now: float) -> None:
-        self._queue.wake(event, now, self.snapshot.namespace_labels)
+    def _requeue_on_event(self, event: ClusterEvent, now: float) -> None:
+        self._queue.requeue_on_event(event, now, self.snapshot.namespace_labels)
 
-    def service(self, key: str, selector: dict[str, str] | None) -> None:
+    def update_service(self, key: str, selector: dict[str, str] | None) -> None:
         self._siblings.set_service(key, selector)
 
-    def namespace(self, name: str, labels: dict[str, str] | None, now: float) -> None:
+    def update_namespace(self, name: str, labels: dict[str, str] | None, now: float) -> None:
         self.snapshot.set_namespace(name, labels)
-        self._wake(Event(Change.NAMESPACE_LABELS), now)
+        self._requeue_on_event(ClusterEvent(ChangeKind.NAMESPACE_LABELS), now)
 
-    def claim(self, key: str, facts: ClaimFacts | None, now: float) -> None:
-        self.snapshot.volumes.set_claim(key, facts)
-        self._wake(Event(Change.CLAIM, claim=key), now)
+    def update_claim(self, key: str, info: ClaimInfo | None, now: float) -> None:
+        self.snapshot.volumes.set_claim(key, info)
+        self._requeue_on_event(ClusterEvent(ChangeKind.CLAIM, claim=key), now)
 
-    def volume(self, name: str, facts: VolumeFacts | None, now: float) -> None:
-        self.snapshot.volumes.set_volume(name, facts)
-        self._wake(Event(Change.VOLUME), now)
+    def update_volume(self, name: str, info: VolumeInfo | None, now: float) -> None:
+        self.snapshot.volumes.set_volume(name, info)
+        self._requeue_on_event(ClusterEvent(ChangeKind.VOLUME), now)
 
-    def storage_class(self, name: str, facts: ClassFacts | None, now: float) -> None:
+    def update_storage_class(self, name: str, info: StorageClassInfo | None, now: float) -> None:
         classes = self.snapshot.volumes.classes
-        if facts is None:
+        if info is None:
             classes.pop(name, None)
-        elif classes.get(name) != facts:
-            classes[name] = facts
-            self._wake(Event(Change.STORAGE_CLASS), now)
+        elif classes.get(name) != info:
+            classes[name] = info
+            self._requeue_on_event(ClusterEvent(ChangeKind.STORAGE_CLASS), now)
 
-    def volume_limits(self, node: str, limits: dict[str, int] | None, now: float) -> None:
-        held = self.snapshot.volumes.limits
+    def update_volume_limits(self, node: str, limits: dict[str, int] | None, now: float) -> None:
+        limits_by_node = self.snapshot.volumes.limits
         if limits:
-            held[node] = limits
+            limits_by_node[node] = limits
         else:
-            held.pop(node, None)
-        self._wake(Event(Change.VOLUME_LIMITS), now)
+            limits_by_node.pop(node, None)
+        self._requeue_on_event(ClusterEvent(ChangeKind.VOLUME_LIMITS), now)
 
-    def storage_driver(self, name: str, reports: bool, now: float) -> None:
+    def update_storage_driver(self, name: str, reports: bool, now: float) -> None:
         """Records whether a CSI driver reports its free storage."""
         (self.snapshot.volumes.reporting.add if reports else self.snapshot.volumes.reporting.discard)(name)
-        self._wake(Event(Change.STORAGE_CAPACITY), now)
+        self._requeue_on_event(ClusterEvent(ChangeKind.STORAGE_CAPACITY), now)
 
-    def storage_capacity(self, key: str, facts: CapacityFacts | None, now: float) -> None:
-        if facts is None:
+    def update_storage_capacity(self, key: str, info: StorageCapacityInfo | None, now: float) -> None:
+        if info is None:
             self.snapshot.volumes.capacities.pop(key, None)
         else:
-            self.snapshot.volumes.capacities[key] = facts
-            self._wake(Event(Change.STORAGE_CAPACITY), now)
+            self.snapshot.volumes.capacities[key] = info
+            self._requeue_on_event(ClusterEvent(ChangeKind.STORAGE_CAPACITY), now)
 
-    def device_object(self, kind: Kind, key: str, obj: Object | None, now: float) -> None:
+    def update_device_object(self, kind: Kind, key: str, obj: Object | None, now: float) -> None:
         """Records a changed ResourceClaim, ResourceSlice, DeviceClass or DeviceTaintRule. The engine needs these
         objects once ``snapshot.devices`` is set."""
-        self._wake(self._claim_bindings().take(kind, key, obj), now)
+        self._requeue_on_event(self._ensure_claim_bindings().update_object(kind, key, obj), now)
 
-    def _claim_bindings(self) -> ClaimBindings:
+    def _ensure_claim_bindings(self) -> ClaimBindings:
         if self._claims is None:
             from orchestrator.scheduler.devices.bindings import ClaimBindings
 
             self._claims = ClaimBindings(self.snapshot, self._random)
         return self._claims
 
-    def pod(self, key: str, facts: PodFacts | None, now: float) -> None:
+    def update_pod(self, key: str, info: PodInfo | None, now: float) -> None:
         """Takes the current state of the pod; None: it was deleted."""
-        known = self._known.get(key)
-        if known is not None and (facts is None or facts.uid != known[0]):
-            self._forget(key, now)
-        if facts is None:
+        known = self._known_pods.get(key)
+        if known is not None and (info is None or info.uid != known[0]):
+            self._forget_pod(key, now)
+        if info is None:
             return
-        if facts.finished:
-            if facts.key in self._known:
-                self._forget(key, now)
-        elif facts.node:
-            self._placed(facts, now)
+        if info.finished:
+            if info.key in self._known_pods:
+                self._forget_pod(key, now)
+        elif info.node:
+            self._on_pod_bound(info, now)
         else:
-            self._pending(facts)
+            self._on_pod_pending(info)
 
-    def _forget(self, key: str, now: float) -> None:
-        uid, shape, _ = self._known.pop(key)
+    def _forget_pod(self, key: str, now: float) -> None:
+        uid, shape, _ = self._known_pods.pop(key)
         self._queue.remove(key, shape)
         self._assumed.pop(uid, None)
-        self._bindings.pop(uid)
+        self._volume_bindings.forget_pod(uid)
         if self._claims is not None:
-            self._claims.pop(uid)
+            self._claims.forget_pod(uid)
         self.snapshot.nominated.pop(uid, None)
         if self.snapshot.remove(uid) is not None:
-            self._wake(Event(Change.POD_GONE, shape), now)
+            self._requeue_on_event(ClusterEvent(ChangeKind.POD_GONE, shape), now)
 
-    def _placed(self, facts: PodFacts, now: float) -> None:
-        assumed = self._assumed.pop(facts.uid, None)
-        self._bindings.pop(facts.uid)
+    def _on_pod_bound(self, info: PodInfo, now: float) -> None:
+        assumed = self._assumed.pop(info.uid, None)
+        self._volume_bindings.forget_pod(info.uid)
         if self._claims is not None:
-            self._claims.pop(facts.uid)
-        before = self.snapshot.placed.get(facts.uid)
-        shape = self._shape(facts, assumed, before)
-        known = self._known.get(facts.key)
-        self._known[facts.key] = (facts.uid, shape, True)
+            self._claims.forget_pod(info.uid)
+        before = self.snapshot.placed.get(info.uid)
+        shape = self._resolve_shape(info, assumed, before)
+        known = self._known_pods.get(info.key)
+        self._known_pods[info.key] = (info.uid, shape, True)
         if assumed is None and known is not None and not known[2]:
-            self._queue.remove(facts.key, known[1])
-        self.snapshot.nominated.pop(facts.uid, None)
-        if before is not None and _stays(before, facts, shape):
-            before.started = facts.started
+            self._queue.remove(info.key, known[1])
+        self.snapshot.nominated.pop(info.uid, None)
+        if before is not None and _is_same_placement(before, info, shape):
+            before.started = info.started
             # Refer to the strings and bytes of the cache, so that no second copy stays in memory.
-            before.namespace, before.name, before.rest = facts.namespace, facts.name, facts.rest
-            ends = before.terminating != facts.terminating
-            if ends:
+            before.namespace, before.name, before.rest = info.namespace, info.name, info.rest
+            starts_terminating = before.terminating != info.terminating
+            if starts_terminating:
                 self.snapshot.terminate(before)
-            if ends or assumed is not None:
-                self._wake(Event(Change.POD_PLACED, shape), now)
+            if starts_terminating or assumed is not None:
+                self._requeue_on_event(ClusterEvent(ChangeKind.POD_PLACED, shape), now)
             return
         self.snapshot.place(
             Placed(
-                facts.uid,
-                facts.namespace,
-                facts.name,
-                facts.node,
+                info.uid,
+                info.namespace,
+                info.name,
+                info.node,
                 shape,
-                started=facts.started,
-                terminating=facts.terminating,
-                rest=facts.rest,
+                started=info.started,
+                terminating=info.terminating,
+                rest=info.rest,
             )
         )
-        if before is not None and _is_less(shape, before.shape):
-            self._wake(Event(Change.POD_GONE, before.shape), now)  # the pod has shrunk, which frees room
-        self._wake(Event(Change.POD_PLACED, shape), now)
+        if before is not None and _requests_less(shape, before.shape):
+            self._requeue_on_event(
+                ClusterEvent(ChangeKind.POD_GONE, before.shape), now
+            )  # the pod has shrunk, which frees room
+        self._requeue_on_event(ClusterEvent(ChangeKind.POD_PLACED, shape), now)
 
-    def _shape(self, facts: PodFacts, assumed: Waiting | None, before: Placed | None) -> Shape:
+    def _resolve_shape(self, info: PodInfo, assumed: QueuedPod | None, before: Placed | None) -> Shape:
         """The shape of a placed pod. An unchanged pod keeps its shape even if a Service now selects other pods with
         it."""
-        if assumed is not None and assumed.shape.labels == facts.labels:
+        if assumed is not None and assumed.shape.labels == info.labels:
             return assumed.shape
-        if before is not None and before.rest == facts.rest and before.shape.labels == facts.labels:
+        if before is not None and before.rest == info.rest and before.shape.labels == info.labels:
             return before.shape
-        return self._shapes.of(facts)
+        return self._shapes.get_shape(info)
 
-    def _pending(self, facts: PodFacts) -> None:
-        if facts.uid in self._assumed or (facts.scheduler or DEFAULT_SCHEDULER) not in self._profiles:
+    def _on_pod_pending(self, info: PodInfo) -> None:
+        if info.uid in self._assumed or (info.scheduler or DEFAULT_SCHEDULER) not in self._profiles:
             return
-        shape = self._shapes.of(facts)
+        shape = self._shapes.get_shape(info)
         if shape.device_claims is not None or shape.extended:
-            self._claim_bindings()
-        known = self._known.get(facts.key)
-        if known is not None and (known[1] is shape or _same_with_claims(known[1], shape)) and not facts.terminating:
+            self._ensure_claim_bindings()
+        known = self._known_pods.get(info.key)
+        if (
+            known is not None
+            and (known[1] is shape or _is_same_shape_with_claims(known[1], shape))
+            and not info.terminating
+        ):
             return
         if known is not None:
-            self._queue.remove(facts.key, known[1])
-        self._known[facts.key] = (facts.uid, shape, False)
-        if not facts.terminating and not (shape.gates and self._profiles[shape.scheduler].gates):
-            waiting = Waiting(facts.key, facts.uid, shape, facts.created)
-            self._nominate(waiting, facts.nominated)
-            self._queue.add(waiting)
+            self._queue.remove(info.key, known[1])
+        self._known_pods[info.key] = (info.uid, shape, False)
+        if not info.terminating and not (shape.gates and self._profiles[shape.scheduler].gates):
+            queued_pod = QueuedPod(info.key, info.uid, shape, info.created)
+            self._nominate_node(queued_pod, info.nominated)
+            self._queue.add(queued_pod)
 
     # decisions
 
-    def schedule(self, now: float, limit: int = MAX_BATCH) -> Outcome:
+    def schedule(self, now: float, limit: int = MAX_BATCH) -> CycleOutcome:
         """Decides for the next pods in the queue. Pods that get a node are assumed there."""
-        outcome = Outcome()
-        self._follow_volumes(outcome, now)
+        outcome = CycleOutcome()
+        self._poll_volume_bindings(outcome, now)
         if self._claims is not None:
-            for assignment in self._claims.follow(outcome, now, self._bindings.waits):
-                self._bindings.undo(assignment.uid)
-                self.binding_failed(assignment, now)
+            for assignment in self._claims.collect_finished(outcome, now, self._volume_bindings.is_waiting):
+                self._volume_bindings.undo(assignment.uid)
+                self.on_binding_failed(assignment, now)
         pods = self._queue.pop(limit, now)
-        for _, alike in groupby(pods, key=lambda pod: id(pod.shape)):
-            self._schedule_alike(list(alike), outcome, now)
+        for _, same_shape in groupby(pods, key=lambda pod: id(pod.shape)):
+            self._schedule_same_shape(list(same_shape), outcome, now)
         return outcome
 
-    def _schedule_alike(self, pods: list[Waiting], outcome: Outcome, now: float) -> None:
+    def _schedule_same_shape(self, pods: list[QueuedPod], outcome: CycleOutcome, now: float) -> None:
         shape = pods[0].shape
         profile = self._profiles[shape.scheduler]
-        claims = self._claims_for(shape)
+        claims = self._claim_bindings_for(shape)
         if claims is not None:
-            pods = [pod for pod in pods if not self._postponed(claims, pod, outcome, now)]
+            pods = [pod for pod in pods if not self._postpone_if_needed(claims, pod, outcome, now)]
         while pods:
-            reserved = self._reserve(shape, pods[0].uid)
-            run = Run(self.snapshot, shape, profile, self._random)
-            columns = self._nominated(run, pods[0]) or run.place(_run_length(pods))
-            self._release(reserved)
-            if claims is not None and (error := claims.error(run.diagnosis)):
+            reserved = self._place_nominated_pods(shape, pods[0].uid)
+            run = SchedulingRun(self.snapshot, shape, profile, self._random)
+            columns = self._try_nominated_node(run, pods[0]) or run.place(_next_run_length(pods))
+            self._remove_nominated_pods(reserved)
+            if claims is not None and (error := claims.find_search_error(run.diagnosis)):
                 for pod in pods:
-                    outcome.refusals.append(Refusal(pod.key, pod.uid, error, reason="SchedulerError"))
-                    self._queue.unschedulable(pod, run.diagnosis.plugins, now)
+                    outcome.unschedulable.append(UnschedulablePod(pod.key, pod.uid, error, reason="SchedulerError"))
+                    self._queue.add_unschedulable(pod, run.diagnosis.plugins, now)
                 return
             if not columns:
-                self._refuse(pods, run.diagnosis, profile, outcome, now)
+                self._mark_unschedulable(pods, run.diagnosis, profile, outcome, now)
                 return
             for pod, column in zip(pods, columns, strict=False):
                 plan = plan_volumes(shape, self.snapshot, column) if shape.claims else VolumePlan()
-                self._assume(pod, self.snapshot.names[column], plan, outcome, now)
+                self._assume_pod(pod, self.snapshot.names[column], plan, outcome, now)
             pods = pods[len(columns) :]
 
-    def _claims_for(self, shape: Shape) -> ClaimBindings | None:
+    def _claim_bindings_for(self, shape: Shape) -> ClaimBindings | None:
         """The ``ClaimBindings`` if pods of this shape need devices, else None."""
         if self._claims is None or self._profiles[shape.scheduler].device_seconds is None:
             return None
         return self._claims if self._claims.devices.concerns(shape) else None
 
-    def _postponed(self, claims: ClaimBindings, pod: Waiting, outcome: Outcome, now: float) -> bool:
-        postponed = claims.postpones(pod, outcome)
+    def _postpone_if_needed(self, claims: ClaimBindings, pod: QueuedPod, outcome: CycleOutcome, now: float) -> bool:
+        postponed = claims.should_postpone(pod, outcome)
         if postponed:
-            self._queue.failed(pod, now)
+            self._queue.add_failed(pod, now)
         return postponed
 
-    def _nominated(self, run: Run, pod: Waiting) -> list[int]:
+    def _try_nominated_node(self, run: SchedulingRun, pod: QueuedPod) -> list[int]:
         """The column of the pod's nominated node if that node is feasible, else nothing. Scores are not compared."""
         column = self.snapshot.columns.get(pod.nominated)
         return [column] if column is not None and run.feasible[column] else []
 
-    def _reserve(self, shape: Shape, uid: str) -> list[str]:
+    def _place_nominated_pods(self, shape: Shape, uid: str) -> list[str]:
         """Places nominated pods of equal or higher priority, so that this pod cannot take their room. Returns their
         uids."""
         nominated = self.snapshot.nominated
-        held = [pod for pod in nominated.values() if pod.uid != uid and pod.shape.priority >= shape.priority]
-        for pod in held:
+        outranking = [pod for pod in nominated.values() if pod.uid != uid and pod.shape.priority >= shape.priority]
+        for pod in outranking:
             self.snapshot.place(pod)
-        return [pod.uid for pod in held]
+        return [pod.uid for pod in outranking]
 
-    def _release(self, uids: Iterable[str]) -> None:
+    def _remove_nominated_pods(self, uids: Iterable[str]) -> None:
         for uid in uids:
             self.snapshot.remove(uid)
 
-    def _assume(self, pod: Waiting, node: str, plan: VolumePlan, outcome: Outcome, now: float) -> None:
+    def _assume_pod(self, pod: QueuedPod, node: str, plan: VolumePlan, outcome: CycleOutcome, now: float) -> None:
         namespace, _, name = pod.key.partition("/")
         self.snapshot.nominated.pop(pod.uid, None)
         self.snapshot.place(Placed(pod.uid, namespace, name, node, pod.shape))
         self._assumed[pod.uid] = pod
-        self._known[pod.key] = (pod.uid, pod.shape, True)
-        facts = self.snapshot.facts[self.snapshot.columns[node]]
-        assert facts is not None
-        assignment = Assignment(pod.key, pod.uid, node, facts.topology)
+        self._known_pods[pod.key] = (pod.uid, pod.shape, True)
+        node_info = self.snapshot.facts[self.snapshot.columns[node]]
+        assert node_info is not None
+        assignment = Assignment(pod.key, pod.uid, node, node_info.topology)
         waits = False
-        if self._claims is not None and (claims := self._claims_for(pod.shape)) is not None:
+        if self._claims is not None and (claims := self._claim_bindings_for(pod.shape)) is not None:
             seconds = self._profiles[pod.shape.scheduler].device_seconds or 0.0
             waits = claims.begin(pod, assignment, now + seconds, outcome)
         if not plan:
@@ -325,36 +333,46 @@ class Engine:
                 outcome.assignments.append(assignment)
             return
         work = VolumeWork(assignment, plan)
-        self._bindings.begin(work, now + self._profiles[pod.shape.scheduler].volume_seconds)
+        self._volume_bindings.begin(work, now + self._profiles[pod.shape.scheduler].volume_seconds)
         outcome.volumes.append(work)
 
-    def _follow_volumes(self, outcome: Outcome, now: float) -> None:
+    def _poll_volume_bindings(self, outcome: CycleOutcome, now: float) -> None:
         """Binds pods whose volumes are bound, and requeues pods whose volumes failed."""
-        bound, lost = self._bindings.follow(now)
-        outcome.assignments += [each for each in bound if self._claims is None or not self._claims.waits(each.uid)]
-        for assignment in lost:
-            self.volumes_failed(assignment, now)
+        bound, failed = self._volume_bindings.collect_finished(now)
+        outcome.assignments += [
+            assignment for assignment in bound if self._claims is None or not self._claims.is_waiting(assignment.uid)
+        ]
+        for assignment in failed:
+            self.on_volumes_failed(assignment, now)
 
-    def _refuse(
-        self, pods: list[Waiting], diagnosis: Diagnosis, profile: Profile, outcome: Outcome, now: float
+    def _mark_unschedulable(
+        self, pods: list[QueuedPod], diagnosis: Diagnosis, profile: Profile, outcome: CycleOutcome, now: float
     ) -> None:
         """Pods of one shape share the diagnosis. Preemption is tried for each of them until it finds no node."""
         message = diagnosis.message()
-        hopeless: Preemption | None = None
+        failed_preemption: PreemptionResult | None = None
         for pod in pods:
-            found = hopeless or self._preempt(pod, diagnosis, profile)
-            displaced = self._displaced(found.node, pod.shape.priority)
-            if not found.node:
-                hopeless = found
-            if found.nominated is not None:
-                self._nominate(pod, found.nominated)
-            freed = self._claims.make_room(pod, diagnosis, outcome) if self._claims is not None else ""
-            after = f"{freed}, {found.message}" if freed and found.message else freed or found.message
-            text = f"{message} {after}" if after else message
-            outcome.refusals.append(Refusal(pod.key, pod.uid, text, found.victims, found.nominated, displaced))
-            self._queue.unschedulable(pod, diagnosis.plugins, now)
+            preemption = failed_preemption or self._try_preemption(pod, diagnosis, profile)
+            displaced = self._clear_lower_nominations(preemption.node, pod.shape.priority)
+            if not preemption.node:
+                failed_preemption = preemption
+            if preemption.nominated is not None:
+                self._nominate_node(pod, preemption.nominated)
+            claim_message = (
+                self._claims.deallocate_blocking_claim(pod, diagnosis, outcome) if self._claims is not None else ""
+            )
+            suffix = (
+                f"{claim_message}, {preemption.message}"
+                if claim_message and preemption.message
+                else claim_message or preemption.message
+            )
+            text = f"{message} {suffix}" if suffix else message
+            outcome.unschedulable.append(
+                UnschedulablePod(pod.key, pod.uid, text, preemption.victims, preemption.nominated, displaced)
+            )
+            self._queue.add_unschedulable(pod, diagnosis.plugins, now)
 
-    def _nominate(self, pod: Waiting, node: str) -> None:
+    def _nominate_node(self, pod: QueuedPod, node: str) -> None:
         """Keeps room for the pod on the node; "" keeps none."""
         pod.nominated = node
         self.snapshot.nominated.pop(pod.uid, None)
@@ -362,25 +380,27 @@ class Engine:
             namespace, _, name = pod.key.partition("/")
             self.snapshot.nominated[pod.uid] = Placed(pod.uid, namespace, name, node, pod.shape)
 
-    def _displaced(self, node: str, priority: int) -> tuple[Placed, ...]:
+    def _clear_lower_nominations(self, node: str, priority: int) -> tuple[Placed, ...]:
         """Withdraws the nominations of lower-priority pods on the node, and returns these pods."""
         nominated = self.snapshot.nominated
-        lost = tuple(held for held in nominated.values() if held.node == node and held.shape.priority < priority)
-        for held in lost:
-            del nominated[held.uid]
-        return lost
+        displaced = tuple(pod for pod in nominated.values() if pod.node == node and pod.shape.priority < priority)
+        for pod in displaced:
+            del nominated[pod.uid]
+        return displaced
 
-    def _preempt(self, pod: Waiting, diagnosis: Diagnosis, profile: Profile) -> Preemption:
+    def _try_preemption(self, pod: QueuedPod, diagnosis: Diagnosis, profile: Profile) -> PreemptionResult:
         if diagnosis.resolvable is None or not diagnosis.nodes:
-            return Preemption("")
-        reserved = self._reserve(pod.shape, pod.uid)
-        found = preempt(self.snapshot, pod, diagnosis.resolvable, profile, self.budgets.values(), self._random)
-        self._release(reserved)
-        return found
+            return PreemptionResult("")
+        reserved = self._place_nominated_pods(pod.shape, pod.uid)
+        preemption = find_preemption(
+            self.snapshot, pod, diagnosis.resolvable, profile, self.budgets.values(), self._random
+        )
+        self._remove_nominated_pods(reserved)
+        return preemption
 
     # results of bindings
 
-    def binding_failed(self, assignment: Assignment, now: float) -> None:
+    def on_binding_failed(self, assignment: Assignment, now: float) -> None:
         """Removes the pod from its node and requeues it with backoff. No effect if the pod is gone."""
         pod = self._assumed.pop(assignment.uid, None)
         if pod is None:
@@ -388,37 +408,43 @@ class Engine:
         self.snapshot.remove(assignment.uid)
         if self._claims is not None:
             self._claims.undo(pod)
-        self._known[pod.key] = (pod.uid, pod.shape, False)
-        self._queue.failed(pod, now)
-        self._wake(Event(Change.POD_GONE, pod.shape), now)
+        self._known_pods[pod.key] = (pod.uid, pod.shape, False)
+        self._queue.add_failed(pod, now)
+        self._requeue_on_event(ClusterEvent(ChangeKind.POD_GONE, pod.shape), now)
 
-    def volumes_failed(self, assignment: Assignment, now: float) -> None:
+    def on_volumes_failed(self, assignment: Assignment, now: float) -> None:
         """Reverts the volume decisions for the pod, and its placement."""
-        if self._bindings.undo(assignment.uid):
-            self.binding_failed(assignment, now)
+        if self._volume_bindings.undo(assignment.uid):
+            self.on_binding_failed(assignment, now)
 
     def pause_claims(self, paused: bool, now: float) -> None:
         """While paused, pods that need devices are unschedulable."""
-        devices = self._claim_bindings().devices
+        devices = self._ensure_claim_bindings().devices
         if devices.paused != paused:
             devices.paused = paused
-            self._wake(Event(Change.DEVICES), now)
+            self._requeue_on_event(ClusterEvent(ChangeKind.DEVICES), now)
 
-    def claims_written(self, work: ClaimWork, error: str, now: float) -> None:
+    def on_claims_written(self, work: ClaimWork, error: str, now: float) -> None:
         """Reports that a pod's ResourceClaim writes have ended; ``error`` is "" for success.
 
-        The caller must first pass the written claims to ``device_object``.
+        The caller must first pass the written claims to ``update_device_object``.
         """
-        self._claim_bindings().written(work, error)
+        self._ensure_claim_bindings().on_written(work, error)
         if error:
-            self._wake(Event(Change.DEVICES), now)
+            self._requeue_on_event(ClusterEvent(ChangeKind.DEVICES), now)
 
-    def next_wake(self, now: float) -> float | None:
+    def seconds_until_next_cycle(self, now: float) -> float | None:
         if self._queue.ready:
             return 0.0
-        deadlines = (self._bindings.deadline(), None if self._claims is None else self._claims.deadline())
-        times = [self._queue.next_wake(now), *(max(0.0, each - now) for each in deadlines if each is not None)]
-        return min((each for each in times if each is not None), default=None)
+        deadlines = (
+            self._volume_bindings.next_deadline(),
+            None if self._claims is None else self._claims.next_deadline(),
+        )
+        delays = [
+            self._queue.seconds_until_ready(now),
+            *(max(0.0, deadline - now) for deadline in deadlines if deadline is not None),
+        ]
+        return min((delay for delay in delays if delay is not None), default=None)
 
     def statistics(self) -> EngineStatistics:
         return EngineStatistics(
@@ -430,22 +456,22 @@ class Engine:
         )
 
 
-def _run_length(pods: Sequence[Waiting]) -> int:
+def _next_run_length(pods: Sequence[QueuedPod]) -> int:
     """The number of pods that the next run may place. A pod with a nominated node starts a run of its own."""
     later = (index for index, pod in enumerate(pods) if index and pod.nominated)
     return min(next(later, len(pods)), MAX_RUN)
 
 
-def _stays(before: Placed, facts: PodFacts, shape: Shape) -> bool:
+def _is_same_placement(before: Placed, info: PodInfo, shape: Shape) -> bool:
     """Whether the pod is on the same node with the same shape. It may have started to terminate."""
-    return before.node == facts.node and before.shape is shape and before.terminating <= facts.terminating
+    return before.node == info.node and before.shape is shape and before.terminating <= info.terminating
 
 
-def _same_with_claims(before: Shape, shape: Shape) -> bool:
+def _is_same_shape_with_claims(before: Shape, shape: Shape) -> bool:
     """The shapes of pods with ResourceClaims are not shared, so equal ones are different objects."""
     return before.key == shape.key and before.device_claims == shape.device_claims
 
 
-def _is_less(shape: Shape, before: Shape) -> bool:
+def _requests_less(shape: Shape, before: Shape) -> bool:
     """Whether a resized pod requests less of something than before."""
     return any(shape.requests.get(name, 0) < amount for name, amount in before.requests.items())

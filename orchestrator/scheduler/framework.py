@@ -100,8 +100,8 @@ class Nodes:
     def labels(self) -> Iterator[Labels]:
         """The labels of each node; {} for a column without a node."""
         for column in self.indexes():
-            facts = self.snapshot.facts[column]
-            yield facts.labels if facts is not None else {}
+            info = self.snapshot.facts[column]
+            yield info.labels if info is not None else {}
 
     def none(self) -> Mask:
         return np.zeros(len(self), np.bool_)

@@ -10,15 +10,15 @@ from collections.abc import Callable, Iterable, Set
 from dataclasses import dataclass
 from enum import Enum
 
-from orchestrator.scheduler.node_facts import NodeFacts
-from orchestrator.scheduler.node_selector import matches_labels
+from orchestrator.scheduler.node_facts import NodeInfo
+from orchestrator.scheduler.node_selector import matches_node
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import PODS
-from orchestrator.scheduler.taints import NO_SCHEDULE, UNSCHEDULABLE, Taint, keeps_out, tolerated
+from orchestrator.scheduler.taints import NO_SCHEDULE, UNSCHEDULABLE, Taint, has_untolerated_taint, is_tolerated
 from orchestrator.scheduler.terms import NamespaceLabels, PodTerm
 
 
-class Change(Enum):
+class ChangeKind(Enum):
     NODE = "a node came or changed"
     NODE_GONE = "a node is gone"
     POD_PLACED = "a pod was placed or its labels changed"
@@ -35,118 +35,127 @@ class Change(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class Event:
-    """``pod`` is the shape of the pod that was placed or removed, ``claim`` the key of the claim that changed."""
+class ClusterEvent:
+    """A change in the cluster that may make a pod schedulable.
 
-    change: Change
+    ``pod`` is the shape of the pod that was placed or removed, ``claim`` the key of the claim that changed.
+    """
+
+    change: ChangeKind
     pod: Shape | None = None
     claim: str = ""
-    node: NodeFacts | None = None
-    before: NodeFacts | None = None
+    node: NodeInfo | None = None
+    before: NodeInfo | None = None
     """The node before the change; None for a new one."""
 
 
-_WAITS_FOR: dict[str, frozenset[Change]] = {
-    "NodeName": frozenset({Change.NODE}),
-    "NodeUnschedulable": frozenset({Change.NODE}),
-    "TaintToleration": frozenset({Change.NODE}),
-    "NodeAffinity": frozenset({Change.NODE}),
-    "NodePorts": frozenset({Change.NODE, Change.POD_GONE}),
-    "NodeResourcesFit": frozenset({Change.NODE, Change.POD_GONE, Change.DEVICE_CLASS}),
-    "VolumeRestrictions": frozenset({Change.NODE, Change.POD_GONE, Change.CLAIM}),
-    "NodeVolumeLimits": frozenset({Change.NODE, Change.POD_GONE, Change.CLAIM, Change.VOLUME_LIMITS}),
+_CHANGES_BY_PLUGIN: dict[str, frozenset[ChangeKind]] = {
+    "NodeName": frozenset({ChangeKind.NODE}),
+    "NodeUnschedulable": frozenset({ChangeKind.NODE}),
+    "TaintToleration": frozenset({ChangeKind.NODE}),
+    "NodeAffinity": frozenset({ChangeKind.NODE}),
+    "NodePorts": frozenset({ChangeKind.NODE, ChangeKind.POD_GONE}),
+    "NodeResourcesFit": frozenset({ChangeKind.NODE, ChangeKind.POD_GONE, ChangeKind.DEVICE_CLASS}),
+    "VolumeRestrictions": frozenset({ChangeKind.NODE, ChangeKind.POD_GONE, ChangeKind.CLAIM}),
+    "NodeVolumeLimits": frozenset({ChangeKind.NODE, ChangeKind.POD_GONE, ChangeKind.CLAIM, ChangeKind.VOLUME_LIMITS}),
     "VolumeBinding": frozenset(
-        {Change.NODE, Change.CLAIM, Change.VOLUME, Change.STORAGE_CLASS, Change.STORAGE_CAPACITY}
+        {ChangeKind.NODE, ChangeKind.CLAIM, ChangeKind.VOLUME, ChangeKind.STORAGE_CLASS, ChangeKind.STORAGE_CAPACITY}
     ),
-    "VolumeZone": frozenset({Change.NODE, Change.CLAIM, Change.VOLUME, Change.STORAGE_CLASS}),
-    "PodTopologySpread": frozenset({Change.NODE, Change.NODE_GONE, Change.POD_PLACED, Change.POD_GONE}),
-    "InterPodAffinity": frozenset({Change.NODE, Change.POD_PLACED, Change.POD_GONE, Change.NAMESPACE_LABELS}),
-    "DynamicResources": frozenset({Change.NODE, Change.DEVICE_CLAIM, Change.DEVICE_CLASS, Change.DEVICES}),
+    "VolumeZone": frozenset({ChangeKind.NODE, ChangeKind.CLAIM, ChangeKind.VOLUME, ChangeKind.STORAGE_CLASS}),
+    "PodTopologySpread": frozenset({ChangeKind.NODE, ChangeKind.NODE_GONE, ChangeKind.POD_PLACED, ChangeKind.POD_GONE}),
+    "InterPodAffinity": frozenset(
+        {ChangeKind.NODE, ChangeKind.POD_PLACED, ChangeKind.POD_GONE, ChangeKind.NAMESPACE_LABELS}
+    ),
+    "DynamicResources": frozenset(
+        {ChangeKind.NODE, ChangeKind.DEVICE_CLAIM, ChangeKind.DEVICE_CLASS, ChangeKind.DEVICES}
+    ),
 }
 
 
-def waits_for(change: Change, refused_by: Set[str]) -> bool:
+def waits_for_change(change: ChangeKind, refused_by: Set[str]) -> bool:
     """Whether a pod that these filter plugins refused may fit after the change. True for a user's own plugin."""
     if not refused_by:
-        return change is Change.NODE
-    return any(plugin not in _WAITS_FOR or change in _WAITS_FOR[plugin] for plugin in refused_by)
+        return change is ChangeKind.NODE
+    return any(plugin not in _CHANGES_BY_PLUGIN or change in _CHANGES_BY_PLUGIN[plugin] for plugin in refused_by)
 
 
-def may_help(event: Event, shape: Shape, refused_by: Set[str], namespaces: NamespaceLabels) -> bool:
+def event_may_help(event: ClusterEvent, shape: Shape, refused_by: Set[str], namespaces: NamespaceLabels) -> bool:
     """Whether the event may help the pod. Filters of users have no hints: every event counts.
     Without any filter there were no nodes, so only a node helps."""
     if not refused_by:
-        return event.change is Change.NODE
+        return event.change is ChangeKind.NODE
     return any(plugin not in _HINTS or _HINTS[plugin](event, shape, namespaces) for plugin in refused_by)
 
 
-def _node_name(event: Event, shape: Shape, namespaces: NamespaceLabels) -> bool:
+def _node_name_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLabels) -> bool:
     return event.node is not None and event.before is None and event.node.name == shape.node_name
 
 
-def _node_unschedulable(event: Event, shape: Shape, namespaces: NamespaceLabels) -> bool:
+def _node_unschedulable_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLabels) -> bool:
     if event.node is None or (event.before is not None and not event.before.unschedulable):
         return False
-    return not event.node.unschedulable or tolerated(Taint(UNSCHEDULABLE, "", NO_SCHEDULE), shape.tolerations)
+    return not event.node.unschedulable or is_tolerated(Taint(UNSCHEDULABLE, "", NO_SCHEDULE), shape.tolerations)
 
 
-def _taints(event: Event, shape: Shape, namespaces: NamespaceLabels) -> bool:
+def _taint_toleration_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLabels) -> bool:
     if event.node is None or (event.before is not None and event.before.taints == event.node.taints):
         return False
-    return not keeps_out(event.node.taints, shape.tolerations)
+    return not has_untolerated_taint(event.node.taints, shape.tolerations)
 
 
-def _node_affinity(event: Event, shape: Shape, namespaces: NamespaceLabels) -> bool:
+def _node_affinity_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLabels) -> bool:
     node, before = event.node, event.before
     if node is None or (before is not None and before.labels == node.labels):
         return False
-    return matches_labels(shape.node_selector, shape.node_terms, node.name, node.labels)
+    return matches_node(shape.node_selector, shape.node_terms, node.name, node.labels)
 
 
-def _node_ports(event: Event, shape: Shape, namespaces: NamespaceLabels) -> bool:
-    if event.change is Change.POD_GONE and event.pod is not None:
-        mine = {(protocol, port) for protocol, _, port in shape.ports}
-        return any((protocol, port) in mine for protocol, _, port in event.pod.ports)
+def _node_ports_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLabels) -> bool:
+    if event.change is ChangeKind.POD_GONE and event.pod is not None:
+        requested_ports = {(protocol, port) for protocol, _, port in shape.ports}
+        return any((protocol, port) in requested_ports for protocol, _, port in event.pod.ports)
     return event.node is not None and event.before is None
 
 
-def _fit(event: Event, shape: Shape, namespaces: NamespaceLabels) -> bool:
+def _resources_fit_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLabels) -> bool:
     """A removed pod frees room. A node helps if the pod fits it and it is new or has more of a requested resource."""
     node, before = event.node, event.before
     if node is None:
-        return event.change is Change.POD_GONE or (event.change is Change.DEVICE_CLASS and shape.extended)
-    wanted = {PODS: 1, **shape.requests}
-    if any(node.allocatable.get(name, 0) < amount for name, amount in wanted.items()):
+        return event.change is ChangeKind.POD_GONE or (event.change is ChangeKind.DEVICE_CLASS and shape.extended)
+    requested = {PODS: 1, **shape.requests}
+    if any(node.allocatable.get(name, 0) < amount for name, amount in requested.items()):
         return False
-    return before is None or any(node.allocatable[name] > before.allocatable.get(name, 0) for name in wanted)
+    return before is None or any(node.allocatable[name] > before.allocatable.get(name, 0) for name in requested)
 
 
-def _spreading(event: Event, shape: Shape, namespaces: NamespaceLabels) -> bool:
+def _topology_spread_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLabels) -> bool:
     hard = [spread for spread in shape.spreads if spread.hard]
     pod = event.pod
     if pod is not None:
         return any(spread.pods.matches(pod.namespace, pod.labels, namespaces) for spread in hard)
     keys = [spread.topology for spread in hard]
     node, before = event.node, event.before
-    was = before is not None and all(key in before.labels for key in keys)
+    had_keys = before is not None and all(key in before.labels for key in keys)
     if node is None:
-        return was
-    now = all(key in node.labels for key in keys)
-    if before is None or was != now:
-        return before is not None or now
-    return now and (node.taints != before.taints or any(node.labels[key] != before.labels[key] for key in keys))
+        return had_keys
+    has_keys = all(key in node.labels for key in keys)
+    if before is None or had_keys != has_keys:
+        return before is not None or has_keys
+    return has_keys and (node.taints != before.taints or any(node.labels[key] != before.labels[key] for key in keys))
 
 
-def _affinity(event: Event, shape: Shape, namespaces: NamespaceLabels) -> bool:
+def _pod_affinity_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLabels) -> bool:
     """A placed pod can satisfy affinity. A removed pod can end a conflict with anti-affinity, its own or that of
     ``shape``."""
     terms, pod = shape.terms, event.pod
-    if event.change is Change.NAMESPACE_LABELS:
+    if event.change is ChangeKind.NAMESPACE_LABELS:
         return True
     if pod is not None:
-        if event.change is Change.POD_PLACED:
-            return _selects(terms.affinity, pod, namespaces)
-        return _selects(terms.anti_affinity, pod, namespaces) or _selects(pod.terms.anti_affinity, shape, namespaces)
+        if event.change is ChangeKind.POD_PLACED:
+            return _any_term_selects(terms.affinity, pod, namespaces)
+        return _any_term_selects(terms.anti_affinity, pod, namespaces) or _any_term_selects(
+            pod.terms.anti_affinity, shape, namespaces
+        )
     node, before = event.node, event.before
     if node is None:
         return False
@@ -156,59 +165,59 @@ def _affinity(event: Event, shape: Shape, namespaces: NamespaceLabels) -> bool:
     return not keys or any(node.labels.get(key) != before.labels.get(key) for key in keys)
 
 
-def _selects(terms: Iterable[PodTerm], pod: Shape, namespaces: NamespaceLabels) -> bool:
+def _any_term_selects(terms: Iterable[PodTerm], pod: Shape, namespaces: NamespaceLabels) -> bool:
     return any(term.pods.matches(pod.namespace, pod.labels, namespaces) for term in terms)
 
 
-def _claim(event: Event, shape: Shape, namespaces: NamespaceLabels) -> bool:
+def _volume_binding_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLabels) -> bool:
     """Whether the event may help a pod that waits for volumes.
 
     A claim event helps only for the pod's own claims, and a node event only for a new node or changed labels.
     """
     match event.change:
-        case Change.CLAIM:
+        case ChangeKind.CLAIM:
             return any(event.claim == f"{shape.namespace}/{mount.name}" for mount in shape.claims)
-        case Change.NODE:
+        case ChangeKind.NODE:
             node, before = event.node, event.before
             return node is not None and (before is None or node.labels != before.labels)
-        case Change.VOLUME | Change.STORAGE_CLASS | Change.STORAGE_CAPACITY:
+        case ChangeKind.VOLUME | ChangeKind.STORAGE_CLASS | ChangeKind.STORAGE_CAPACITY:
             return True
     return False
 
 
-def _disks(event: Event, shape: Shape, namespaces: NamespaceLabels) -> bool:
+def _volume_limits_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLabels) -> bool:
     """A pod with volumes left its node, or a node, a claim of the pod or a volume limit changed."""
-    if event.change is Change.POD_GONE and event.pod is not None:
+    if event.change is ChangeKind.POD_GONE and event.pod is not None:
         return bool(event.pod.claims or event.pod.disks)
-    if event.change is Change.VOLUME_LIMITS:
+    if event.change is ChangeKind.VOLUME_LIMITS:
         return True
-    return event.change in (Change.NODE, Change.CLAIM) and _claim(event, shape, namespaces)
+    return event.change in (ChangeKind.NODE, ChangeKind.CLAIM) and _volume_binding_hint(event, shape, namespaces)
 
 
-def _devices(event: Event, shape: Shape, namespaces: NamespaceLabels) -> bool:
+def _dynamic_resources_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLabels) -> bool:
     """Whether the event may help a pod that waits for devices. A changed claim that frees no devices helps only if it
     is the pod's own."""
-    if event.change is Change.DEVICE_CLAIM:
+    if event.change is ChangeKind.DEVICE_CLAIM:
         names = shape.device_claims.names if shape.device_claims is not None else ()
         return any(event.claim == f"{shape.namespace}/{name}" for name in names)
     node, before = event.node, event.before
     if node is not None:
         return before is None or node.labels != before.labels or node.allocatable != before.allocatable
-    return event.change in (Change.DEVICE_CLASS, Change.DEVICES)
+    return event.change in (ChangeKind.DEVICE_CLASS, ChangeKind.DEVICES)
 
 
-_HINTS: dict[str, Callable[[Event, Shape, NamespaceLabels], bool]] = {
-    "NodeName": _node_name,
-    "NodeUnschedulable": _node_unschedulable,
-    "TaintToleration": _taints,
-    "NodeAffinity": _node_affinity,
-    "NodePorts": _node_ports,
-    "NodeResourcesFit": _fit,
-    "VolumeRestrictions": _disks,
-    "NodeVolumeLimits": _disks,
-    "VolumeBinding": _claim,
-    "VolumeZone": _claim,
-    "PodTopologySpread": _spreading,
-    "InterPodAffinity": _affinity,
-    "DynamicResources": _devices,
+_HINTS: dict[str, Callable[[ClusterEvent, Shape, NamespaceLabels], bool]] = {
+    "NodeName": _node_name_hint,
+    "NodeUnschedulable": _node_unschedulable_hint,
+    "TaintToleration": _taint_toleration_hint,
+    "NodeAffinity": _node_affinity_hint,
+    "NodePorts": _node_ports_hint,
+    "NodeResourcesFit": _resources_fit_hint,
+    "VolumeRestrictions": _volume_limits_hint,
+    "NodeVolumeLimits": _volume_limits_hint,
+    "VolumeBinding": _volume_binding_hint,
+    "VolumeZone": _volume_binding_hint,
+    "PodTopologySpread": _topology_spread_hint,
+    "InterPodAffinity": _pod_affinity_hint,
+    "DynamicResources": _dynamic_resources_hint,
 }

@@ -11,9 +11,9 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.view import View
-from orchestrator.scheduler.requests import Amounts, amounts
+from orchestrator.scheduler.requests import Amounts, parse_amounts
 from orchestrator.scheduler.shape import normal_image
-from orchestrator.scheduler.taints import Taint, taints
+from orchestrator.scheduler.taints import Taint, read_taints
 from orchestrator.scheduler.terms import Labels
 
 MAX_ALLOCATABLES = 256
@@ -23,8 +23,8 @@ _NO_IMAGES: dict[str, int] = {}
 
 
 @dataclass(frozen=True, slots=True)
-class NodeFacts:
-    """The fields of a Node that placement reads. Equal facts mean that an update does not matter here."""
+class NodeInfo:
+    """The fields of a Node that placement reads. Equal values mean that an update does not matter here."""
 
     name: str
     labels: Labels
@@ -37,7 +37,7 @@ class NodeFacts:
     """The node's zone and region labels, which are copied to its pods."""
 
 
-def node_facts(node: Object) -> NodeFacts:
+def read_node_info(node: Object) -> NodeInfo:
     metadata, spec, status = node["metadata"], node.get("spec") or {}, node.get("status") or {}
     images = {
         normal_image(name): image.get("sizeBytes", 0)
@@ -45,29 +45,29 @@ def node_facts(node: Object) -> NodeFacts:
         for name in image.get("names") or ()
     }
     labels = metadata.get("labels") or {}
-    return NodeFacts(
+    return NodeInfo(
         name=metadata["name"],
         labels=labels,
-        taints=taints(spec),
+        taints=read_taints(spec),
         unschedulable=bool(spec.get("unschedulable")),
-        allocatable=_allocatable(*(status.get("allocatable") or status.get("capacity") or {}).items()),
+        allocatable=_intern_allocatable(*(status.get("allocatable") or status.get("capacity") or {}).items()),
         images=images or _NO_IMAGES,
         topology=tuple((key, labels[key]) for key in TOPOLOGY_LABELS if key in labels),
     )
 
 
-def view_facts(view: View) -> NodeFacts:
-    """The facts of a cached Node. They share its name and labels with the cache, to save memory."""
-    return replace(node_facts(view.object), name=view.name, labels=view.labels)
+def node_info_from_view(view: View) -> NodeInfo:
+    """The ``NodeInfo`` of a cached Node. It shares its name and labels with the cache, to save memory."""
+    return replace(read_node_info(view.object), name=view.name, labels=view.labels)
 
 
 @lru_cache(MAX_ALLOCATABLES)
-def _allocatable(*resources: tuple[str, Any]) -> Amounts:
+def _intern_allocatable(*resources: tuple[str, Any]) -> Amounts:
     """Nodes with equal resources share one object, to save memory."""
-    return amounts(dict(resources))
+    return parse_amounts(dict(resources))
 
 
-class _Status(msgspec.Struct):
+class _NodeStatusFields(msgspec.Struct):
     """The fields of a Node's status that placement reads. They stay encoded, because they are only compared."""
 
     allocatable: msgspec.Raw = msgspec.Raw()
@@ -75,14 +75,14 @@ class _Status(msgspec.Struct):
     images: msgspec.Raw = msgspec.Raw()
 
 
-_status = msgspec.msgpack.Decoder(_Status).decode
+_decode_status = msgspec.msgpack.Decoder(_NodeStatusFields).decode
 
 
-def same_node(old: View, new: View) -> bool:
+def is_node_unchanged(old: View, new: View) -> bool:
     """Whether an update changes nothing that placement reads. Most updates of a node are heartbeats."""
     if old.uid != new.uid or old.labels != new.labels or old.encoded.rest != new.encoded.rest:
         return False
     before, after = old.encoded.status, new.encoded.status
     if before == after:
         return True
-    return bool(before and after) and _status(before) == _status(after)
+    return bool(before and after) and _decode_status(before) == _decode_status(after)

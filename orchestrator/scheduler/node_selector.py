@@ -11,12 +11,12 @@ from orchestrator.apimachinery.encoded import Object
 NAME_FIELD = "metadata.name"
 
 
-class Requirement(msgspec.Struct, frozen=True, array_like=True):
+class NodeRequirement(msgspec.Struct, frozen=True, array_like=True):
     key: str
     operator: str
     values: tuple[str, ...]
 
-    def holds(self, value: str | None) -> bool:
+    def matches(self, value: str | None) -> bool:
         """Whether a node whose label or field has this value (None: no such label) meets the requirement."""
         match self.operator:
             case "In":
@@ -28,22 +28,22 @@ class Requirement(msgspec.Struct, frozen=True, array_like=True):
             case "DoesNotExist":
                 return value is None
             case "Gt" | "Lt":
-                return value is not None and self._compares(value)
+                return value is not None and self._matches_numerically(value)
         return False
 
-    def _compares(self, value: str) -> bool:
+    def _matches_numerically(self, value: str) -> bool:
         try:
-            theirs, ours = int(value), int(self.values[0])
+            actual, bound = int(value), int(self.values[0])
         except (ValueError, IndexError):
             return False
-        return theirs > ours if self.operator == "Gt" else theirs < ours
+        return actual > bound if self.operator == "Gt" else actual < bound
 
 
 class NodeTerm(msgspec.Struct, frozen=True, array_like=True):
     """A term without requirements matches no node."""
 
-    labels: tuple[Requirement, ...]
-    fields: tuple[Requirement, ...]
+    labels: tuple[NodeRequirement, ...]
+    fields: tuple[NodeRequirement, ...]
 
     @property
     def empty(self) -> bool:
@@ -54,55 +54,58 @@ class NodeTerm(msgspec.Struct, frozen=True, array_like=True):
         allowed: frozenset[str] | None = None
         for requirement in self.fields:
             if requirement.key == NAME_FIELD and requirement.operator == "In":
-                these = frozenset(requirement.values)
-                allowed = these if allowed is None else allowed & these
+                listed = frozenset(requirement.values)
+                allowed = listed if allowed is None else allowed & listed
         return allowed
 
 
-class Preference(msgspec.Struct, frozen=True, array_like=True):
+class PreferredNodeTerm(msgspec.Struct, frozen=True, array_like=True):
     weight: int
     term: NodeTerm
 
 
-def node_term(obj: Object) -> NodeTerm:
+def parse_node_term(obj: Object) -> NodeTerm:
     return NodeTerm(
-        tuple(_requirements(obj.get("matchExpressions") or ())), tuple(_requirements(obj.get("matchFields") or ()))
+        tuple(_parse_requirements(obj.get("matchExpressions") or ())),
+        tuple(_parse_requirements(obj.get("matchFields") or ())),
     )
 
 
-def _requirements(objects: Iterable[Object]) -> Iterable[Requirement]:
+def _parse_requirements(objects: Iterable[Object]) -> Iterable[NodeRequirement]:
     for obj in objects:
-        yield Requirement(obj["key"], obj["operator"], tuple(obj.get("values") or ()))
+        yield NodeRequirement(obj["key"], obj["operator"], tuple(obj.get("values") or ()))
 
 
-def matches_labels(
+def matches_node(
     selector: Mapping[str, str], terms: Iterable[NodeTerm] | None, name: str, labels: Mapping[str, str]
 ) -> bool:
     """Whether a node matches a ``nodeSelector`` and one of the required affinity terms (None: there are none)."""
     if any(labels.get(key) != value for key, value in selector.items()):
         return False
-    return terms is None or any(_matches(term, name, labels) for term in terms)
+    return terms is None or any(_matches_term(term, name, labels) for term in terms)
 
 
-def _matches(term: NodeTerm, name: str, labels: Mapping[str, str]) -> bool:
+def _matches_term(term: NodeTerm, name: str, labels: Mapping[str, str]) -> bool:
     if term.empty or any(requirement.key != NAME_FIELD for requirement in term.fields):
         return False
-    return all(each.holds(labels.get(each.key)) for each in term.labels) and all(
-        each.holds(name) for each in term.fields
+    return all(requirement.matches(labels.get(requirement.key)) for requirement in term.labels) and all(
+        requirement.matches(name) for requirement in term.fields
     )
 
 
-def required_terms(spec: Object) -> tuple[NodeTerm, ...] | None:
+def read_required_terms(spec: Object) -> tuple[NodeTerm, ...] | None:
     """The terms of required node affinity; None if the pod has none."""
-    required = _node_affinity(spec).get("requiredDuringSchedulingIgnoredDuringExecution")
-    return None if required is None else tuple(node_term(term) for term in required.get("nodeSelectorTerms") or ())
+    required = _get_node_affinity(spec).get("requiredDuringSchedulingIgnoredDuringExecution")
+    return (
+        None if required is None else tuple(parse_node_term(term) for term in required.get("nodeSelectorTerms") or ())
+    )
 
 
-def preferences(spec: Object) -> tuple[Preference, ...]:
-    preferred = _node_affinity(spec).get("preferredDuringSchedulingIgnoredDuringExecution") or ()
-    return tuple(Preference(item["weight"], node_term(item.get("preference") or {})) for item in preferred)
+def read_preferred_terms(spec: Object) -> tuple[PreferredNodeTerm, ...]:
+    preferred = _get_node_affinity(spec).get("preferredDuringSchedulingIgnoredDuringExecution") or ()
+    return tuple(PreferredNodeTerm(item["weight"], parse_node_term(item.get("preference") or {})) for item in preferred)
 
 
-def _node_affinity(spec: Object) -> Object:
+def _get_node_affinity(spec: Object) -> Object:
     affinity: Object = (spec.get("affinity") or {}).get("nodeAffinity") or {}
     return affinity

@@ -8,11 +8,11 @@ from typing import Any
 
 ENTRY_POINTS = "podium.scheduler.plugins"
 
-Offers = Mapping[str, Callable[[], Any]]
+PluginLoaders = Mapping[str, Callable[[], Any]]
 """Plugin name -> function that loads its class."""
 
 
-def installed() -> Offers:
+def find_installed_plugins() -> PluginLoaders:
     """All installed plugins, sorted by name. The entry point must have the name of its plugin."""
-    found = sorted(entry_points(group=ENTRY_POINTS), key=lambda entry: entry.name)
-    return {entry.name: entry.load for entry in found}
+    entries = sorted(entry_points(group=ENTRY_POINTS), key=lambda entry: entry.name)
+    return {entry.name: entry.load for entry in entries}

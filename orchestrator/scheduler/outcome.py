@@ -1,4 +1,5 @@
-"""What the engine asks its caller to do: bind pods, write claims and volumes, report refusals, evict victims."""
+"""What the engine asks its caller to do: bind pods, write claims and volumes, report unschedulable pods, evict
+victims."""
 
 from __future__ import annotations
 
@@ -40,7 +41,7 @@ class ClaimWork:
     extended_name: str
     """The name of the ResourceClaim for the pod's extended resources, if the plan has such a claim."""
 
-    def claims(self) -> list[str]:
+    def claim_keys(self) -> list[str]:
         """The keys of the claims; that for extended resources is last."""
         namespace = self.assignment.key.partition("/")[0]
         return [use.key for use in self.plan.uses] + (
@@ -49,7 +50,7 @@ class ClaimWork:
 
 
 @dataclass(frozen=True, slots=True)
-class Release:
+class ClaimRelease:
     """Withdraw an unbound pod from a ResourceClaim. A claim of the scheduler without other pods is deallocated."""
 
     key: str
@@ -62,7 +63,7 @@ class Release:
 
 
 @dataclass(frozen=True, slots=True)
-class Refusal:
+class UnschedulablePod:
     """No node can take the pod. ``nominated``: the node where preemption makes room; None: leave the status as it
     is."""
 
@@ -77,15 +78,15 @@ class Refusal:
 
 
 @dataclass(slots=True)
-class Outcome:
+class CycleOutcome:
     assignments: list[Assignment] = field(default_factory=list)
-    refusals: list[Refusal] = field(default_factory=list)
+    unschedulable: list[UnschedulablePod] = field(default_factory=list)
     volumes: list[VolumeWork] = field(default_factory=list)
     claims: list[ClaimWork] = field(default_factory=list)
-    releases: list[Release] = field(default_factory=list)
+    releases: list[ClaimRelease] = field(default_factory=list)
     failures: list[tuple[Assignment, str]] = field(default_factory=list)
     """Pods that lost their node because of their claims, with the message."""
 
     def __bool__(self) -> bool:
         """Whether there is anything to send in a batch of API requests. ResourceClaims are written separately."""
-        return bool(self.assignments or self.refusals or self.volumes)
+        return bool(self.assignments or self.unschedulable or self.volumes)

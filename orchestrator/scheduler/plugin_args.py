@@ -8,7 +8,7 @@ from typing import Any, TypeAlias
 
 import msgspec
 
-from orchestrator.apimachinery.durations import go_duration
+from orchestrator.apimachinery.durations import parse_go_duration
 from orchestrator.apimachinery.encoded import Object
 
 CUSTOM_MAX_SCORE = 10
@@ -16,47 +16,47 @@ CUSTOM_MAX_SCORE = 10
 LEAST_ALLOCATED, MOST_ALLOCATED, RATIO = "LeastAllocated", "MostAllocated", "RequestedToCapacityRatio"
 UNSATISFIABLE = ("DoNotSchedule", "ScheduleAnyway")
 
-Problem: TypeAlias = tuple[str, str]
+ArgumentError: TypeAlias = tuple[str, str]
 """(path below the arguments, error message)"""
 
 
-class Args(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
+class PluginArgs(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
     api_version: str = ""
     kind: str = ""
 
-    def problems(self) -> Iterator[Problem]:
+    def problems(self) -> Iterator[ArgumentError]:
         yield from ()
 
 
-class Resource(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
+class ResourceWeight(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
     name: str
     weight: int = 1
 
 
-class Point(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
+class UtilizationPoint(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
     utilization: int
     score: int
 
 
-class Ratio(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
-    shape: tuple[Point, ...] = ()
+class RequestedToCapacityRatio(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
+    shape: tuple[UtilizationPoint, ...] = ()
 
 
-DEFAULT_RESOURCES = (Resource("cpu"), Resource("memory"))
+DEFAULT_RESOURCES = (ResourceWeight("cpu"), ResourceWeight("memory"))
 
 
 class ScoringStrategy(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
     type: str = LEAST_ALLOCATED
-    resources: tuple[Resource, ...] = DEFAULT_RESOURCES
-    requested_to_capacity_ratio: Ratio | None = None
+    resources: tuple[ResourceWeight, ...] = DEFAULT_RESOURCES
+    requested_to_capacity_ratio: RequestedToCapacityRatio | None = None
 
 
-class NodeResourcesFitArgs(Args, frozen=True):
+class NodeResourcesFitArgs(PluginArgs, frozen=True):
     ignored_resources: tuple[str, ...] = ()
     ignored_resource_groups: tuple[str, ...] = ()
     scoring_strategy: ScoringStrategy = ScoringStrategy()
 
-    def problems(self) -> Iterator[Problem]:
+    def problems(self) -> Iterator[ArgumentError]:
         for index, group in enumerate(self.ignored_resource_groups):
             if "/" in group:
                 yield f"ignoredResourceGroups[{index}]", f"resource group name can't contain '/', found {group!r}"
@@ -66,34 +66,34 @@ class NodeResourcesFitArgs(Args, frozen=True):
             yield "scoringStrategy.type", f"expected one of {known}, found {strategy.type!r}"
         for index, resource in enumerate(strategy.resources):
             if not 0 < resource.weight <= 100:
-                at = f"scoringStrategy.resources[{index}].weight"
-                yield at, f"resource weight of {resource.name} not in valid range (0, 100]: {resource.weight}"
-        yield from _ratio_problems(strategy)
+                path = f"scoringStrategy.resources[{index}].weight"
+                yield path, f"resource weight of {resource.name} not in valid range (0, 100]: {resource.weight}"
+        yield from _find_ratio_errors(strategy)
 
 
-def _ratio_problems(strategy: ScoringStrategy) -> Iterator[Problem]:
-    at, ratio = "scoringStrategy.requestedToCapacityRatio", strategy.requested_to_capacity_ratio
+def _find_ratio_errors(strategy: ScoringStrategy) -> Iterator[ArgumentError]:
+    path, ratio = "scoringStrategy.requestedToCapacityRatio", strategy.requested_to_capacity_ratio
     if strategy.type != RATIO:
         if ratio is not None:
-            yield at, f"must be nil when type is not {RATIO}"
+            yield path, f"must be nil when type is not {RATIO}"
         return
     if ratio is None or not ratio.shape:
-        yield f"{at}.shape", f"at least one point must be specified when type is {RATIO}"
+        yield f"{path}.shape", f"at least one point must be specified when type is {RATIO}"
         return
     for index, (left, right) in enumerate(pairwise(ratio.shape)):
         if left.utilization >= right.utilization:
-            yield f"{at}.shape[{index + 1}].utilization", "values must be sorted in increasing order"
+            yield f"{path}.shape[{index + 1}].utilization", "values must be sorted in increasing order"
     for index, point in enumerate(ratio.shape):
         if not 0 <= point.utilization <= 100:
-            yield f"{at}.shape[{index}].utilization", f"not in valid range [0, 100]: {point.utilization}"
+            yield f"{path}.shape[{index}].utilization", f"not in valid range [0, 100]: {point.utilization}"
         if not 0 <= point.score <= CUSTOM_MAX_SCORE:
-            yield f"{at}.shape[{index}].score", f"not in valid range [0, {CUSTOM_MAX_SCORE}]: {point.score}"
+            yield f"{path}.shape[{index}].score", f"not in valid range [0, {CUSTOM_MAX_SCORE}]: {point.score}"
 
 
-class NodeResourcesBalancedAllocationArgs(Args, frozen=True):
-    resources: tuple[Resource, ...] = DEFAULT_RESOURCES
+class NodeResourcesBalancedAllocationArgs(PluginArgs, frozen=True):
+    resources: tuple[ResourceWeight, ...] = DEFAULT_RESOURCES
 
-    def problems(self) -> Iterator[Problem]:
+    def problems(self) -> Iterator[ArgumentError]:
         for index, resource in enumerate(self.resources):
             if resource.weight != 1:
                 yield f"resources[{index}].weight", f"must be 1, found {resource.weight}"
@@ -101,23 +101,23 @@ class NodeResourcesBalancedAllocationArgs(Args, frozen=True):
                 yield f"resources[{index}].name", f"duplicate value: {resource.name!r}"
 
 
-class InterPodAffinityArgs(Args, frozen=True):
+class InterPodAffinityArgs(PluginArgs, frozen=True):
     hard_pod_affinity_weight: int = 1
     ignore_preferred_terms_of_existing_pods: bool = False
 
-    def problems(self) -> Iterator[Problem]:
+    def problems(self) -> Iterator[ArgumentError]:
         if not 0 <= self.hard_pod_affinity_weight <= 100:
             yield "hardPodAffinityWeight", f"not in valid range [0, 100]: {self.hard_pod_affinity_weight}"
 
 
-class NodeAffinityArgs(Args, frozen=True):
+class NodeAffinityArgs(PluginArgs, frozen=True):
     added_affinity: Object | None = None
 
-    def problems(self) -> Iterator[Problem]:
+    def problems(self) -> Iterator[ArgumentError]:
         required = (self.added_affinity or {}).get("requiredDuringSchedulingIgnoredDuringExecution")
         if required is not None and not required.get("nodeSelectorTerms"):
-            at = "addedAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms"
-            yield at, "must have at least one node selector term"
+            path = "addedAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms"
+            yield path, "must have at least one node selector term"
 
 
 class SpreadConstraint(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
@@ -135,22 +135,24 @@ class SpreadConstraint(msgspec.Struct, frozen=True, rename="camel", forbid_unkno
 SYSTEM, LIST = "System", "List"
 
 
-class PodTopologySpreadArgs(Args, frozen=True):
+class PodTopologySpreadArgs(PluginArgs, frozen=True):
     default_constraints: tuple[SpreadConstraint, ...] = ()
     defaulting_type: str = SYSTEM
 
-    def problems(self) -> Iterator[Problem]:
+    def problems(self) -> Iterator[ArgumentError]:
         if self.defaulting_type not in (SYSTEM, LIST):
             yield "defaultingType", f"expected one of {SYSTEM}, {LIST}, found {self.defaulting_type!r}"
         if self.defaulting_type == SYSTEM and self.default_constraints:
             yield "defaultingType", f"invalid value: {SYSTEM!r}: when .defaultConstraints are not empty"
         for index, constraint in enumerate(self.default_constraints):
             earlier = self.default_constraints[:index]
-            for name, message in _constraint_problems(constraint, earlier):
+            for name, message in _find_constraint_errors(constraint, earlier):
                 yield f"defaultConstraints[{index}].{name}", message
 
 
-def _constraint_problems(constraint: SpreadConstraint, earlier: Sequence[SpreadConstraint]) -> Iterator[Problem]:
+def _find_constraint_errors(
+    constraint: SpreadConstraint, earlier: Sequence[SpreadConstraint]
+) -> Iterator[ArgumentError]:
     if constraint.max_skew <= 0:
         yield "maxSkew", f"not in valid range (0, inf): {constraint.max_skew}"
     if not constraint.topology_key:
@@ -160,60 +162,60 @@ def _constraint_problems(constraint: SpreadConstraint, earlier: Sequence[SpreadC
         yield "whenUnsatisfiable", f"expected one of {known}, found {constraint.when_unsatisfiable!r}"
     if constraint.label_selector is not None:
         yield "labelSelector", "constraint must not define a selector, as they deduced for each pod"
-    same = (constraint.topology_key, constraint.when_unsatisfiable)
-    if any((other.topology_key, other.when_unsatisfiable) == same for other in earlier):
-        yield "topologyKey", f"duplicate value: {{{same[0]}, {same[1]}}}"
+    identity = (constraint.topology_key, constraint.when_unsatisfiable)
+    if any((other.topology_key, other.when_unsatisfiable) == identity for other in earlier):
+        yield "topologyKey", f"duplicate value: {{{identity[0]}, {identity[1]}}}"
 
 
-class DefaultPreemptionArgs(Args, frozen=True):
+class DefaultPreemptionArgs(PluginArgs, frozen=True):
     min_candidate_nodes_percentage: int = 10
     min_candidate_nodes_absolute: int = 100
 
-    def problems(self) -> Iterator[Problem]:
+    def problems(self) -> Iterator[ArgumentError]:
         if not 0 <= self.min_candidate_nodes_percentage <= 100:
-            at = "minCandidateNodesPercentage"
-            yield at, f"not in valid range [0, 100]: {self.min_candidate_nodes_percentage}"
+            path = "minCandidateNodesPercentage"
+            yield path, f"not in valid range [0, 100]: {self.min_candidate_nodes_percentage}"
         if self.min_candidate_nodes_absolute < 0:
             yield "minCandidateNodesAbsolute", f"not in valid range [0, inf): {self.min_candidate_nodes_absolute}"
         if not self.min_candidate_nodes_percentage and not self.min_candidate_nodes_absolute:
             yield "minCandidateNodesPercentage", "cannot be zero at the same time as minCandidateNodesAbsolute"
 
 
-class VolumeBindingArgs(Args, frozen=True):
+class VolumeBindingArgs(PluginArgs, frozen=True):
     bind_timeout_seconds: int = 600
 
-    def problems(self) -> Iterator[Problem]:
+    def problems(self) -> Iterator[ArgumentError]:
         if self.bind_timeout_seconds < 0:
             yield "bindTimeoutSeconds", f"should not be a negative value: {self.bind_timeout_seconds}"
 
 
-class DynamicResourcesArgs(Args, frozen=True):
+class DynamicResourcesArgs(PluginArgs, frozen=True):
     filter_timeout: str = "10s"
     """Accepted but ignored: the device search is limited by a number of steps, not by time."""
     binding_timeout: str = "10m"
 
     @property
     def binding_seconds(self) -> float:
-        return _seconds(self.binding_timeout) or 0.0
+        return _parse_duration(self.binding_timeout) or 0.0
 
-    def problems(self) -> Iterator[Problem]:
-        for name, text, least in (
+    def problems(self) -> Iterator[ArgumentError]:
+        for name, text, minimum in (
             ("filterTimeout", self.filter_timeout, 0),
             ("bindingTimeout", self.binding_timeout, 1),
         ):
-            seconds = _seconds(text)
-            if seconds is None or seconds < least:
-                yield name, f"expected a duration of at least {least}s, such as 1m30s, found {text!r}"
+            seconds = _parse_duration(text)
+            if seconds is None or seconds < minimum:
+                yield name, f"expected a duration of at least {minimum}s, such as 1m30s, found {text!r}"
 
 
-def _seconds(duration: str) -> float | None:
+def _parse_duration(duration: str) -> float | None:
     try:
-        return go_duration(duration)
+        return parse_go_duration(duration)
     except ValueError:
         return None
 
 
-ARGS: dict[str, type[Args]] = {
+ARGS_BY_PLUGIN: dict[str, type[PluginArgs]] = {
     "DefaultPreemption": DefaultPreemptionArgs,
     "DynamicResources": DynamicResourcesArgs,
     "InterPodAffinity": InterPodAffinityArgs,

@@ -14,9 +14,9 @@ from orchestrator.scheduler.errors import ConfigurationError
 
 FILTER, SCORE, POST_FILTER = "filter", "score", "postFilter"
 PRE_ENQUEUE, QUEUE_SORT, BIND = "preEnqueue", "queueSort", "bind"
-EVERY = "*"
+WILDCARD = "*"
 
-DEFAULT: tuple[tuple[str, int, frozenset[str]], ...] = (
+DEFAULT_PLUGINS: tuple[tuple[str, int, frozenset[str]], ...] = (
     ("SchedulingGates", 0, frozenset({PRE_ENQUEUE})),
     ("PrioritySort", 0, frozenset({QUEUE_SORT})),
     ("NodeName", 0, frozenset({FILTER})),
@@ -38,20 +38,20 @@ DEFAULT: tuple[tuple[str, int, frozenset[str]], ...] = (
     ("DefaultBinder", 0, frozenset({BIND})),
 )
 """The default profile of kube-scheduler 1.37 in its order: plugin name, weight of its score, extension points."""
-KNOWN = {name: points for name, _, points in DEFAULT}
-NEEDED = {QUEUE_SORT: "PrioritySort", BIND: "DefaultBinder"}
+POINTS_BY_PLUGIN = {name: points for name, _, points in DEFAULT_PLUGINS}
+REQUIRED_PLUGINS = {QUEUE_SORT: "PrioritySort", BIND: "DefaultBinder"}
 """Extension points with only one implementation, which a profile cannot disable."""
 NOT_IMPLEMENTED = ("GangScheduling", "NodeDeclaredFeatures")
 
 
-class Plugin(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
+class PluginEntry(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
     name: str
     weight: int = 0
 
 
 class PluginSet(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
-    enabled: tuple[Plugin, ...] = ()
-    disabled: tuple[Plugin, ...] = ()
+    enabled: tuple[PluginEntry, ...] = ()
+    disabled: tuple[PluginEntry, ...] = ()
 
 
 class Plugins(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
@@ -72,37 +72,43 @@ class Plugins(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields
     post_bind: PluginSet = PluginSet()
 
     def at(self, point: str) -> PluginSet:
-        return dict(self._sets())[point]
+        return dict(self._iter_plugin_sets())[point]
 
     def check(self, path: str, offers: frozenset[str]) -> None:
-        """Raises ConfigurationError for an unknown plugin, and for one that does not implement its extension point."""
-        known = {*KNOWN, *offers}
-        for point, plugin_set in self._sets():
+        """Check that every plugin is known and implements its extension point. Raises ``ConfigurationError``
+        otherwise."""
+        known = {*POINTS_BY_PLUGIN, *offers}
+        for point, plugin_set in self._iter_plugin_sets():
             for side, plugins in (("enabled", plugin_set.enabled), ("disabled", plugin_set.disabled)):
                 for index, plugin in enumerate(plugins):
-                    _check_plugin(f"{path}.{point}.{side}[{index}].name", point, side, plugin.name, known)
-        for point, needed in NEEDED.items():
-            if needed not in choose(self, {name: frozenset() for name in offers}).names(point):
+                    _validate_plugin(f"{path}.{point}.{side}[{index}].name", point, side, plugin.name, known)
+        for point, needed in REQUIRED_PLUGINS.items():
+            if needed not in resolve_plugins(self, {name: frozenset() for name in offers}).names(point):
                 raise ConfigurationError(f"{path}.{point}", f"expected {needed}, which no other plugin replaces")
 
-    def _sets(self) -> Iterator[tuple[str, PluginSet]]:
+    def _iter_plugin_sets(self) -> Iterator[tuple[str, PluginSet]]:
         for field in msgspec.structs.fields(self):
             yield field.encode_name, getattr(self, field.name)
 
 
-def _check_plugin(path: str, point: str, side: str, name: str, known: set[str]) -> None:
-    if name == EVERY and side == "disabled":
+def _validate_plugin(path: str, point: str, side: str, name: str, known: set[str]) -> None:
+    if name == WILDCARD and side == "disabled":
         return
     if name in NOT_IMPLEMENTED and side == "disabled":
         return
     if name not in known:
         raise ConfigurationError(path, f"expected one of {', '.join(sorted(known))}, found {name!r}")
-    has = KNOWN.get(name)
-    if has is not None and side == "enabled" and point in (FILTER, SCORE, POST_FILTER, *NEEDED) and point not in has:
-        raise ConfigurationError(path, f"expected a plugin with {point}; {name} has {', '.join(sorted(has))}")
+    implemented = POINTS_BY_PLUGIN.get(name)
+    if (
+        implemented is not None
+        and side == "enabled"
+        and point in (FILTER, SCORE, POST_FILTER, *REQUIRED_PLUGINS)
+        and point not in implemented
+    ):
+        raise ConfigurationError(path, f"expected a plugin with {point}; {name} has {', '.join(sorted(implemented))}")
 
 
-class Chosen(msgspec.Struct, frozen=True):
+class EnabledPlugins(msgspec.Struct, frozen=True):
     """The plugins of a profile by extension point, in the order in which they are called, with the weights of
     scores."""
 
@@ -112,33 +118,39 @@ class Chosen(msgspec.Struct, frozen=True):
         return tuple(name for name, _ in self.points[point])
 
 
-def choose(plugins: Plugins, offers: Mapping[str, frozenset[str]]) -> Chosen:
+def resolve_plugins(plugins: Plugins, offers: Mapping[str, frozenset[str]]) -> EnabledPlugins:
     """Default and installed plugins, changed by ``multiPoint``, then overridden by the settings of each point."""
-    implements = {**KNOWN, **offers}
-    everywhere = _merged([Plugin(name, weight) for name, weight, _ in DEFAULT], offers, plugins.multi_point)
+    implements = {**POINTS_BY_PLUGIN, **offers}
+    multi_point = _merge_multi_point(
+        [PluginEntry(name, weight) for name, weight, _ in DEFAULT_PLUGINS], offers, plugins.multi_point
+    )
     points: dict[str, tuple[tuple[str, int], ...]] = {}
     for point in (FILTER, SCORE, POST_FILTER, PRE_ENQUEUE, QUEUE_SORT, BIND):
-        own = plugins.at(point)
-        off = {plugin.name for plugin in own.disabled}
-        general = [p for p in everywhere if point in implements.get(p.name, ()) and not off & {EVERY, p.name}]
-        points[point] = tuple(_ordered(own.enabled, general))
-    return Chosen(points)
+        point_set = plugins.at(point)
+        disabled = {plugin.name for plugin in point_set.disabled}
+        inherited = [
+            p for p in multi_point if point in implements.get(p.name, ()) and not disabled & {WILDCARD, p.name}
+        ]
+        points[point] = tuple(_order_plugins(point_set.enabled, inherited))
+    return EnabledPlugins(points)
 
 
-def _merged(default: Sequence[Plugin], offers: Mapping[str, frozenset[str]], change: PluginSet) -> list[Plugin]:
-    off = {plugin.name for plugin in change.disabled}
-    mine = {plugin.name: plugin for plugin in change.enabled}
-    base = [*default, *(Plugin(name) for name in offers)]
-    kept = [] if EVERY in off else [mine.pop(p.name, p) for p in base if p.name not in off]
-    return [*kept, *mine.values()]
+def _merge_multi_point(
+    default: Sequence[PluginEntry], offers: Mapping[str, frozenset[str]], multi_point: PluginSet
+) -> list[PluginEntry]:
+    disabled = {plugin.name for plugin in multi_point.disabled}
+    enabled = {plugin.name: plugin for plugin in multi_point.enabled}
+    base = [*default, *(PluginEntry(name) for name in offers)]
+    retained = [] if WILDCARD in disabled else [enabled.pop(p.name, p) for p in base if p.name not in disabled]
+    return [*retained, *enabled.values()]
 
 
-def _ordered(own: Sequence[Plugin], general: Sequence[Plugin]) -> Iterator[tuple[str, int]]:
+def _order_plugins(point_plugins: Sequence[PluginEntry], inherited: Sequence[PluginEntry]) -> Iterator[tuple[str, int]]:
     """(name, weight): first the plugins for which the point overrides ``multiPoint``, then the others of
     ``multiPoint``, then those that only the point enables."""
-    names = {plugin.name for plugin in general}
-    overriding = {plugin.name for plugin in own} & names
-    first = [plugin for plugin in own if plugin.name in overriding]
-    last = [plugin for plugin in own if plugin.name not in overriding]
-    for plugin in (*first, *(p for p in general if p.name not in overriding), *last):
+    names = {plugin.name for plugin in inherited}
+    overriding = {plugin.name for plugin in point_plugins} & names
+    first = [plugin for plugin in point_plugins if plugin.name in overriding]
+    last = [plugin for plugin in point_plugins if plugin.name not in overriding]
+    for plugin in (*first, *(p for p in inherited if p.name not in overriding), *last):
         yield plugin.name, plugin.weight

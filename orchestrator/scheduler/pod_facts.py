@@ -8,13 +8,13 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time
-from orchestrator.client.view import Owner, Parts, View
+from orchestrator.client.view import Owner, PartDecoder, View
 from orchestrator.scheduler.terms import Labels
 
-FINISHED = ("Succeeded", "Failed")
-MAX_READ = 512
+TERMINAL_PHASES = ("Succeeded", "Failed")
+MAX_CACHED_STATUSES = 512
 """The most decoded pod statuses that are cached, about 1 KB each. Unbound pods of a template have equal statuses."""
-MAX_RESTS = 2048
+MAX_CACHED_SPECS = 2048
 """The most decoded pod specs that are cached, keyed by their encoded bytes, which the informers hold anyway.
 Pods of a template on one node share them."""
 
@@ -26,28 +26,28 @@ class ClaimStatus(msgspec.Struct, frozen=True, gc=False):
     resourceClaimName: str | None = None
 
 
-class _Status(msgspec.Struct, frozen=True):
+class _PodStatusFields(msgspec.Struct, frozen=True):
     phase: str = ""
     nominatedNodeName: str = ""
     startTime: str = ""
     resourceClaimStatuses: tuple[ClaimStatus, ...] | None = None
 
 
-class _Spec(msgspec.Struct, frozen=True):
+class _PodSpecFields(msgspec.Struct, frozen=True):
     nodeName: str = ""
     schedulerName: str = ""
 
 
-class _Rest(msgspec.Struct, frozen=True):
-    spec: _Spec
+class _PodBody(msgspec.Struct, frozen=True):
+    spec: _PodSpecFields
 
 
-_status = lru_cache(MAX_READ)(msgspec.msgpack.Decoder(_Status).decode)
-_rest = lru_cache(MAX_RESTS)(msgspec.msgpack.Decoder(_Rest).decode)
-_NO_STATUS = _Status()
+_decode_status = lru_cache(MAX_CACHED_STATUSES)(msgspec.msgpack.Decoder(_PodStatusFields).decode)
+_decode_body = lru_cache(MAX_CACHED_SPECS)(msgspec.msgpack.Decoder(_PodBody).decode)
+_NO_STATUS = _PodStatusFields()
 
 
-class PodFacts(msgspec.Struct, frozen=True, gc=False):
+class PodInfo(msgspec.Struct, frozen=True, gc=False):
     """The fields of one pod at one revision.
 
     It does not refer to the View that caches it, because only the garbage collector could free such a cycle.
@@ -67,21 +67,21 @@ class PodFacts(msgspec.Struct, frozen=True, gc=False):
     created: float
     started: float
     rest: bytes
-    parts: Parts
+    parts: PartDecoder
     claims: tuple[ClaimStatus, ...] | None = None
 
     @property
     def spec(self) -> Object:
         """The whole spec, decoded when read."""
-        spec: Object = self.parts.decoded(self.rest).get("spec") or {}
+        spec: Object = self.parts.decode(self.rest).get("spec") or {}
         return spec
 
 
-def pod_facts(view: View) -> PodFacts:
+def read_pod_info(view: View) -> PodInfo:
     """Decodes the fields that the scheduler reads. Call it through ``View.facts``, which caches the result per
     revision."""
-    meta, status, spec = view.meta, _read_status(view), _rest(view.encoded.rest).spec
-    return PodFacts(
+    meta, status, spec = view.meta, _read_status(view), _decode_body(view.encoded.rest).spec
+    return PodInfo(
         key=view.key,
         uid=meta.uid,
         namespace=meta.namespace,
@@ -91,25 +91,25 @@ def pod_facts(view: View) -> PodFacts:
         node=spec.nodeName,
         scheduler=spec.schedulerName,
         nominated=status.nominatedNodeName,
-        finished=status.phase in FINISHED,
+        finished=status.phase in TERMINAL_PHASES,
         terminating=view.deleting,
-        created=_seconds(meta.creationTimestamp),
-        started=_seconds(status.startTime),
+        created=_parse_timestamp(meta.creationTimestamp),
+        started=_parse_timestamp(status.startTime),
         rest=view.encoded.rest,
         parts=view.parts,
         claims=status.resourceClaimStatuses,
     )
 
 
-def _read_status(view: View) -> _Status:
-    return _status(view.encoded.status) if view.encoded.status else _NO_STATUS
+def _read_status(view: View) -> _PodStatusFields:
+    return _decode_status(view.encoded.status) if view.encoded.status else _NO_STATUS
 
 
-def _seconds(text: str | None) -> float:
+def _parse_timestamp(text: str | None) -> float:
     return parse_time(text) if text else 0.0
 
 
-def same_to_scheduler(old: View, new: View) -> bool:
+def is_pod_unchanged(old: View, new: View) -> bool:
     """Whether an update changes nothing that the scheduler reads. Most updates of a bound pod are about its
     containers."""
     if old.encoded.rest != new.encoded.rest or old.deleting != new.deleting or old.uid != new.uid:
@@ -121,4 +121,4 @@ def same_to_scheduler(old: View, new: View) -> bool:
     before, after = _read_status(old), _read_status(new)
     if before.resourceClaimStatuses != after.resourceClaimStatuses:
         return False
-    return (before.phase in FINISHED) == (after.phase in FINISHED)
+    return (before.phase in TERMINAL_PHASES) == (after.phase in TERMINAL_PHASES)

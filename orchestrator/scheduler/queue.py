@@ -10,7 +10,7 @@ import itertools
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from orchestrator.scheduler.hints import Event, may_help, waits_for
+from orchestrator.scheduler.hints import ClusterEvent, event_may_help, waits_for_change
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.terms import NamespaceLabels
 
@@ -22,7 +22,7 @@ UNSCHEDULABLE_SECONDS = 300.0
 
 
 @dataclass(slots=True, eq=False)
-class Waiting:
+class QueuedPod:
     """One pending pod."""
 
     key: str
@@ -31,7 +31,7 @@ class Waiting:
     created: float
     attempts: int = 0
     refused_by: frozenset[str] = frozenset()
-    tried: float = 0.0
+    last_attempt: float = 0.0
     """The time of the last failed attempt."""
     order: tuple[float, ...] = field(default=())
     nominated: str = ""
@@ -45,23 +45,23 @@ class QueueStatistics:
 
 
 class SchedulingQueue:
-    """Times are in seconds of the same clock in all calls."""
+    """The pending pods: active, in backoff or unschedulable. Times are in seconds of the same clock in all calls."""
 
     def __init__(self, first_seconds: float = BACKOFF_FIRST_SECONDS, max_seconds: float = BACKOFF_MAX_SECONDS) -> None:
         self._first_seconds = first_seconds
         self._max_seconds = max_seconds
         self._sequence = itertools.count()
-        self._active: dict[str, Waiting] = {}
+        self._active: dict[str, QueuedPod] = {}
         self._heap: list[tuple[tuple[float, ...], str]] = []
-        self._backoff: dict[str, tuple[float, Waiting]] = {}
+        self._backoff: dict[str, tuple[float, QueuedPod]] = {}
         self._early: dict[str, None] = {}
         """Pods in backoff that an event may have helped. They are tried early if no pod is active (KEP-5142)."""
         self._backoff_heap: list[tuple[float, int, str]] = []
-        self._unschedulable: dict[frozenset[str], dict[str, dict[str, Waiting]]] = {}
+        self._unschedulable: dict[frozenset[str], dict[str, dict[str, QueuedPod]]] = {}
         """By the filters that rejected the pods, then by shape key. An event is evaluated once for all pods of a shape,
         and not at all for filters that do not wait for events of its kind."""
 
-    def add(self, pod: Waiting) -> None:
+    def add(self, pod: QueuedPod) -> None:
         """Makes a pod active that is new, or that changed and may fit now."""
         self.remove(pod.key, pod.shape)
         pod.order = (-pod.shape.priority, pod.created, next(self._sequence))
@@ -73,18 +73,18 @@ class SchedulingQueue:
         self._backoff.pop(key, None)
         self._early.pop(key, None)
         for shapes in self._unschedulable.values():
-            alike = shapes.get(shape.key)
-            if alike is not None:
-                alike.pop(key, None)
-                if not alike:
+            group = shapes.get(shape.key)
+            if group is not None:
+                group.pop(key, None)
+                if not group:
                     del shapes[shape.key]
 
-    def pop(self, limit: int, now: float) -> list[Waiting]:
+    def pop(self, limit: int, now: float) -> list[QueuedPod]:
         """Takes up to ``limit`` active pods in order. They are in no queue until the caller puts them back."""
-        self._flush(now)
+        self._activate_expired(now)
         if not self._active:
             self._activate_early()
-        pods: list[Waiting] = []
+        pods: list[QueuedPod] = []
         while self._heap and len(pods) < limit:
             order, key = heapq.heappop(self._heap)
             pod = self._active.get(key)
@@ -93,35 +93,35 @@ class SchedulingQueue:
                 pods.append(pod)
         return pods
 
-    def unschedulable(self, pod: Waiting, refused_by: Iterable[str], now: float) -> None:
+    def add_unschedulable(self, pod: QueuedPod, refused_by: Iterable[str], now: float) -> None:
         """Keeps a pod that fits no node until an event may help it."""
         pod.attempts += 1
-        pod.tried = now
+        pod.last_attempt = now
         pod.refused_by = frozenset(refused_by)
         shapes = self._unschedulable.setdefault(pod.refused_by, {})
         shapes.setdefault(pod.shape.key, {})[pod.key] = pod
 
-    def failed(self, pod: Waiting, now: float) -> None:
+    def add_failed(self, pod: QueuedPod, now: float) -> None:
         """Puts a pod in backoff after another failure, such as a rejected binding."""
         pod.attempts += 1
-        pod.tried = now
-        self._back_off(pod)
+        pod.last_attempt = now
+        self._move_to_backoff(pod)
 
-    def wake(self, event: Event, now: float, namespaces: NamespaceLabels) -> None:
+    def requeue_on_event(self, event: ClusterEvent, now: float, namespaces: NamespaceLabels) -> None:
         """Moves the pods that the event may help to backoff, or to active if their backoff is over."""
         for refused_by, shapes in self._unschedulable.items():
-            if not waits_for(event.change, refused_by):
+            if not waits_for_change(event.change, refused_by):
                 continue
-            for key, alike in list(shapes.items()):
-                if may_help(event, next(iter(alike.values())).shape, refused_by, namespaces):
-                    for pod in alike.values():
-                        self._requeue(pod, now)
+            for key, group in list(shapes.items()):
+                if event_may_help(event, next(iter(group.values())).shape, refused_by, namespaces):
+                    for pod in group.values():
+                        self._requeue_pod(pod, now)
                     del shapes[key]
 
-    def next_wake(self, now: float) -> float | None:
+    def seconds_until_ready(self, now: float) -> float | None:
         """Seconds until a pod may become active without any event; None if no pod waits."""
         times = [until for until, _, _ in self._backoff_heap[:1]]
-        times += [pod.tried + UNSCHEDULABLE_SECONDS for pod in self._oldest()]
+        times += [pod.last_attempt + UNSCHEDULABLE_SECONDS for pod in self._oldest_unschedulable()]
         return max(0.0, min(times) - now) if times else None
 
     @property
@@ -129,53 +129,53 @@ class SchedulingQueue:
         return bool(self._active or self._early)
 
     def statistics(self) -> QueueStatistics:
-        waiting = sum(len(alike) for alike in self._alike())
+        waiting = sum(len(group) for group in self._unschedulable_groups())
         return QueueStatistics(len(self._active), len(self._backoff), waiting)
 
-    def _oldest(self) -> Iterable[Waiting]:
+    def _oldest_unschedulable(self) -> Iterable[QueuedPod]:
         """For each group of unschedulable pods with the same shape and rejecting filters, its oldest entry."""
-        return (next(iter(alike.values())) for alike in self._alike())
+        return (next(iter(group.values())) for group in self._unschedulable_groups())
 
-    def _alike(self) -> Iterable[dict[str, Waiting]]:
-        return (alike for shapes in self._unschedulable.values() for alike in shapes.values())
+    def _unschedulable_groups(self) -> Iterable[dict[str, QueuedPod]]:
+        return (group for shapes in self._unschedulable.values() for group in shapes.values())
 
-    def _backoff_until(self, pod: Waiting) -> float:
+    def _backoff_until(self, pod: QueuedPod) -> float:
         if not pod.attempts:
             return 0.0
-        return pod.tried + min(self._first_seconds * 2.0 ** min(pod.attempts - 1, 30), self._max_seconds)
+        return pod.last_attempt + min(self._first_seconds * 2.0 ** min(pod.attempts - 1, 30), self._max_seconds)
 
-    def _requeue(self, pod: Waiting, now: float) -> None:
+    def _requeue_pod(self, pod: QueuedPod, now: float) -> None:
         if self._backoff_until(pod) <= now:
-            self._activate(pod)
+            self._move_to_active(pod)
         else:
-            self._back_off(pod)
+            self._move_to_backoff(pod)
             self._early[pod.key] = None
 
     def _activate_early(self) -> None:
         for key in self._early:
-            self._activate(self._backoff.pop(key)[1])
+            self._move_to_active(self._backoff.pop(key)[1])
         self._early.clear()
 
-    def _activate(self, pod: Waiting) -> None:
+    def _move_to_active(self, pod: QueuedPod) -> None:
         self._active[pod.key] = pod
         heapq.heappush(self._heap, (pod.order, pod.key))
 
-    def _back_off(self, pod: Waiting) -> None:
+    def _move_to_backoff(self, pod: QueuedPod) -> None:
         until = self._backoff_until(pod)
         self._backoff[pod.key] = (until, pod)
         heapq.heappush(self._backoff_heap, (until, next(self._sequence), pod.key))
 
-    def _flush(self, now: float) -> None:
+    def _activate_expired(self, now: float) -> None:
         while self._backoff_heap and self._backoff_heap[0][0] <= now:
             until, _, key = heapq.heappop(self._backoff_heap)
-            held = self._backoff.get(key)
-            if held is not None and held[0] == until:
+            entry = self._backoff.get(key)
+            if entry is not None and entry[0] == until:
                 del self._backoff[key]
                 self._early.pop(key, None)
-                self._activate(held[1])
+                self._move_to_active(entry[1])
         for shapes in self._unschedulable.values():
-            for key, alike in list(shapes.items()):
-                if next(iter(alike.values())).tried + UNSCHEDULABLE_SECONDS <= now:
+            for key, group in list(shapes.items()):
+                if next(iter(group.values())).last_attempt + UNSCHEDULABLE_SECONDS <= now:
                     del shapes[key]
-                    for pod in alike.values():
-                        self._activate(pod)
+                    for pod in group.values():
+                        self._move_to_active(pod)

@@ -22,72 +22,74 @@ SCORED_MEMORY_BYTES = 200 * 1024 * 1024
 QUANTITY_CACHE = 4096
 """The most parsed quantities that are cached."""
 
-POD_LEVEL = ("cpu", "memory")
+POD_LEVEL_RESOURCES = ("cpu", "memory")
 _SCORED_DEFAULTS = {"cpu": SCORED_CPU_MILLI, "memory": SCORED_MEMORY_BYTES}
 
 
 @lru_cache(maxsize=QUANTITY_CACHE)
-def _amount(resource: str, text: str) -> int:
+def _parse_amount(resource: str, text: str) -> int:
     quantity = Quantity.parse(text)
     return quantity.milli() if resource == "cpu" else quantity.value()
 
 
-def amounts(resources: Mapping[str, Any] | None) -> Amounts:
+def parse_amounts(resources: Mapping[str, Any] | None) -> Amounts:
     """A resource list with integer amounts."""
-    return {name: _amount(name, str(text)) for name, text in (resources or {}).items()}
+    return {name: _parse_amount(name, str(text)) for name, text in (resources or {}).items()}
 
 
 def pod_requests(spec: Object) -> Amounts:
     """What the pod takes from a node's allocatable resources. Zero amounts are left out."""
-    return {name: amount for name, amount in _requests(spec, {}).items() if amount}
+    return {name: amount for name, amount in _sum_pod_requests(spec, {}).items() if amount}
 
 
 def scored_requests(spec: Object) -> tuple[int, int]:
     """(cpu, memory) for scoring: a container without a request counts with a small default."""
-    total = _requests(spec, _SCORED_DEFAULTS)
+    total = _sum_pod_requests(spec, _SCORED_DEFAULTS)
     return total.get("cpu", 0), total.get("memory", 0)
 
 
-def _requests(spec: Object, defaults: Amounts) -> Amounts:
-    total = _containers(spec, defaults)
-    pod_level = amounts((spec.get("resources") or {}).get("requests"))
+def _sum_pod_requests(spec: Object, defaults: Amounts) -> Amounts:
+    total = _sum_container_requests(spec, defaults)
+    pod_level = parse_amounts((spec.get("resources") or {}).get("requests"))
     total.update(
-        (name, amount) for name, amount in pod_level.items() if name in POD_LEVEL or name.startswith("hugepages-")
+        (name, amount)
+        for name, amount in pod_level.items()
+        if name in POD_LEVEL_RESOURCES or name.startswith("hugepages-")
     )
-    _add(total, amounts(spec.get("overhead")))
+    _add_amounts(total, parse_amounts(spec.get("overhead")))
     return total
 
 
-def _containers(spec: Object, defaults: Amounts) -> Amounts:
+def _sum_container_requests(spec: Object, defaults: Amounts) -> Amounts:
     total: Amounts = {}
     for container in spec.get("containers") or ():
-        _add(total, _container(container, defaults))
+        _add_amounts(total, _read_container_requests(container, defaults))
     sidecars: Amounts = {}
     peak: Amounts = {}
     for container in spec.get("initContainers") or ():
-        own = _container(container, defaults)
+        requests = _read_container_requests(container, defaults)
         if container.get("restartPolicy") == "Always":
-            _add(total, own)
-            _add(sidecars, own)
-            own = dict(sidecars)
+            _add_amounts(total, requests)
+            _add_amounts(sidecars, requests)
+            requests = dict(sidecars)
         else:
-            _add(own, sidecars)
-        _raise(peak, own)
-    _raise(total, peak)
+            _add_amounts(requests, sidecars)
+        _max_amounts(peak, requests)
+    _max_amounts(total, peak)
     return total
 
 
-def _container(container: Object, defaults: Amounts) -> Amounts:
-    own = amounts((container.get("resources") or {}).get("requests"))
-    return {**defaults, **own} if defaults else own
+def _read_container_requests(container: Object, defaults: Amounts) -> Amounts:
+    requests = parse_amounts((container.get("resources") or {}).get("requests"))
+    return {**defaults, **requests} if defaults else requests
 
 
-def _add(total: Amounts, more: Amounts) -> None:
+def _add_amounts(total: Amounts, more: Amounts) -> None:
     for name, amount in more.items():
         total[name] = total.get(name, 0) + amount
 
 
-def _raise(total: Amounts, floor: Amounts) -> None:
+def _max_amounts(total: Amounts, floor: Amounts) -> None:
     for name, amount in floor.items():
         if amount > total.get(name, 0):
             total[name] = amount

@@ -32,46 +32,48 @@ class ScoreTable:
         self._shape = shape
         self._filters = filters
         self._scores = scores
-        self._level: dict[int, int] = {}
-        self._wide: dict[int, Ints] = {}
-        self._asked: dict[int, int] = {}
-        self._deep: dict[int, tuple[int, list[int]]] = {}
+        self._added_pods: dict[int, int] = {}
+        self._scores_by_level: dict[int, Ints] = {}
+        self._level_requests: dict[int, int] = {}
+        self._scores_by_column: dict[int, tuple[int, list[int]]] = {}
 
-    def first(self, open_: Mask) -> Ints:
-        """The scores before any pod is added. ``open_``: the nodes that passed the filters."""
-        return np.where(open_, self._sum(Nodes(self._snapshot, self._shape)), BLOCKED)
+    def initial_scores(self, feasible: Mask) -> Ints:
+        """The scores before any pod is added. ``feasible``: the nodes that passed the filters."""
+        return np.where(feasible, self._sum_scores(Nodes(self._snapshot, self._shape)), BLOCKED)
 
-    def after_one_more(self, column: int) -> int:
+    def add_pod_and_score(self, column: int) -> int:
         """The score of the column after one more pod was placed there; ``BLOCKED`` if no further pod fits."""
-        level = self._level[column] = self._level.get(column, 0) + 1
-        wide = self._wide.get(level)
+        level = self._added_pods[column] = self._added_pods.get(column, 0) + 1
+        wide = self._scores_by_level.get(level)
         if wide is not None:
             return int(wide[column])
-        start, scores = self._deep.get(column, (0, []))
+        start, scores = self._scores_by_column.get(column, (0, []))
         if not 0 <= level - start < len(scores):
-            asked = self._asked[level] = self._asked.get(level, 0) + 1
-            if asked > WIDE_AFTER:
-                wide = self._wide[level] = self._scores_at(Nodes(self._snapshot, self._shape, None, level))
+            request_count = self._level_requests[level] = self._level_requests.get(level, 0) + 1
+            if request_count > WIDE_AFTER:
+                wide = self._scores_by_level[level] = self._filter_and_score(
+                    Nodes(self._snapshot, self._shape, None, level)
+                )
                 return int(wide[column])
-            start, scores = level, self._levels_of_column(column, level)
-            self._deep[column] = (start, scores)
+            start, scores = level, self._score_column_levels(column, level)
+            self._scores_by_column[column] = (start, scores)
         return scores[level - start]
 
-    def _levels_of_column(self, column: int, level: int) -> list[int]:
+    def _score_column_levels(self, column: int, level: int) -> list[int]:
         columns = np.full(DEEP_LEVELS, column, np.int64)
-        scores: list[int] = self._scores_at(
+        scores: list[int] = self._filter_and_score(
             Nodes(self._snapshot, self._shape, columns, np.arange(level, level + DEEP_LEVELS, dtype=np.int64))
         ).tolist()
         return scores
 
-    def _scores_at(self, nodes: Nodes) -> Ints:
+    def _filter_and_score(self, nodes: Nodes) -> Ints:
         blocked = nodes.none()
         for plugin in self._filters:
             for block in plugin.blocks(self._shape, nodes):
                 blocked |= block.nodes
-        return np.where(blocked, BLOCKED, self._sum(nodes))
+        return np.where(blocked, BLOCKED, self._sum_scores(nodes))
 
-    def _sum(self, nodes: Nodes) -> Ints:
+    def _sum_scores(self, nodes: Nodes) -> Ints:
         total = np.zeros(len(nodes), np.int64)
         for weighted in self._scores:
             total += weighted.weight * weighted.plugin.score(self._shape, nodes)

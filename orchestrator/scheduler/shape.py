@@ -7,18 +7,18 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.scheduler.disks import Disk, disks
-from orchestrator.scheduler.node_selector import NodeTerm, Preference, preferences, required_terms
+from orchestrator.scheduler.disks import DiskUse, read_pod_disks
+from orchestrator.scheduler.node_selector import NodeTerm, PreferredNodeTerm, read_preferred_terms, read_required_terms
 from orchestrator.scheduler.requests import Amounts, pod_requests, scored_requests
-from orchestrator.scheduler.taints import Toleration, tolerations
+from orchestrator.scheduler.taints import Toleration, read_tolerations
 from orchestrator.scheduler.terms import (
     SYSTEM_SPREADING,
     DefaultSpreading,
     Labels,
     PodTerms,
-    Spread,
-    pod_terms,
-    spreads,
+    SpreadRule,
+    read_affinity_terms,
+    read_spread_rules,
 )
 
 DEFAULT_SCHEDULER = "default-scheduler"
@@ -69,7 +69,10 @@ class DeviceClaims:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Shape:
-    """Compared by identity: ``Shapes`` gives equal pods the same object."""
+    """The fields of a pod that placement reads.
+
+    Shapes are compared by identity: ``ShapeCache`` gives equal pods the same object.
+    """
 
     key: str
     namespace: str
@@ -81,10 +84,10 @@ class Shape:
     node_name: str
     node_selector: dict[str, str]
     node_terms: tuple[NodeTerm, ...] | None
-    node_preferences: tuple[Preference, ...]
+    node_preferences: tuple[PreferredNodeTerm, ...]
     tolerations: tuple[Toleration, ...]
     ports: tuple[Port, ...]
-    spreads: tuple[Spread, ...]
+    spreads: tuple[SpreadRule, ...]
     spread_defaulted: bool
     """The constraints are the system defaults, not the pod's own: nodes without a zone label also take part."""
     terms: PodTerms
@@ -94,7 +97,7 @@ class Shape:
     scheduler: str
     gates: tuple[str, ...]
     claims: tuple[Mount, ...] = field(default=())
-    disks: tuple[Disk, ...] = field(default=())
+    disks: tuple[DiskUse, ...] = field(default=())
     device_claims: DeviceClaims | None = None
     """The pod's ResourceClaims. A pending pod that has any does not share its shape with other pods."""
     extended: bool = False
@@ -106,19 +109,19 @@ def placement_spec(spec: Object, pod: str = "") -> Object:
 
     ``pod`` is the pod's name, which is part of the names of its ephemeral claims.
     """
-    kept: Object = {name: spec[name] for name in PLACEMENT_FIELDS if spec.get(name)}
+    reduced: Object = {name: spec[name] for name in PLACEMENT_FIELDS if spec.get(name)}
     for name in ("containers", "initContainers"):
-        if name in kept:
-            kept[name] = [{key: c[key] for key in CONTAINER_FIELDS if c.get(key)} for c in kept[name]]
-    if "volumes" in kept:
-        volumes = [kind for kind in (_placement_volume(volume, pod) for volume in kept["volumes"]) if kind]
-        kept["volumes"] = volumes
+        if name in reduced:
+            reduced[name] = [{key: c[key] for key in CONTAINER_FIELDS if c.get(key)} for c in reduced[name]]
+    if "volumes" in reduced:
+        volumes = [kind for kind in (_reduce_volume(volume, pod) for volume in reduced["volumes"]) if kind]
+        reduced["volumes"] = volumes
         if not volumes:
-            del kept["volumes"]
-    return kept
+            del reduced["volumes"]
+    return reduced
 
 
-def _placement_volume(volume: Object, pod: str) -> Object:
+def _reduce_volume(volume: Object, pod: str) -> Object:
     if "ephemeral" in volume:
         return {"ephemeral": {"claim": f"{pod}-{volume['name']}", "pod": pod}}
     return {key: volume[key] for key in ("persistentVolumeClaim", "image", *INLINE_DISKS) if key in volume}
@@ -139,40 +142,40 @@ def shape_of(
     spreading: DefaultSpreading = SYSTEM_SPREADING,
 ) -> Shape:
     """The shape of a pod. ``default_selector`` selects the pods of its Service or workload; None if it has neither."""
-    kept = placement_spec(spec, pod)
-    own = spreads(kept, namespace, labels)
-    defaulted = not own and default_selector is not None
+    reduced = placement_spec(spec, pod)
+    constraints = read_spread_rules(reduced, namespace, labels)
+    defaulted = not constraints and default_selector is not None
     if defaulted and default_selector is not None:
-        own = spreading.spreads(default_selector, namespace, labels)
-    requests = pod_requests(kept)
+        constraints = spreading.spreads(default_selector, namespace, labels)
+    requests = pod_requests(reduced)
     return Shape(
         key=shape_key(spec, namespace, labels, default_selector, pod),
         namespace=namespace,
         labels=labels,
-        spec=kept,
+        spec=reduced,
         requests=requests,
-        scored=scored_requests(kept),
-        node_name=kept.get("nodeName", ""),
-        node_selector=kept.get("nodeSelector", {}),
-        node_terms=required_terms(kept),
-        node_preferences=preferences(kept),
-        tolerations=tolerations(kept),
-        ports=_ports(kept),
-        spreads=own,
+        scored=scored_requests(reduced),
+        node_name=reduced.get("nodeName", ""),
+        node_selector=reduced.get("nodeSelector", {}),
+        node_terms=read_required_terms(reduced),
+        node_preferences=read_preferred_terms(reduced),
+        tolerations=read_tolerations(reduced),
+        ports=_read_host_ports(reduced),
+        spreads=constraints,
         spread_defaulted=defaulted and spreading.system,
-        terms=pod_terms(kept, namespace, labels),
-        images=_images(kept),
-        priority=kept.get("priority", 0),
-        preemption_policy=kept.get("preemptionPolicy", "PreemptLowerPriority"),
-        scheduler=kept.get("schedulerName", DEFAULT_SCHEDULER),
-        gates=tuple(gate["name"] for gate in kept.get("schedulingGates", ())),
-        claims=_claims(kept),
-        disks=disks(kept),
+        terms=read_affinity_terms(reduced, namespace, labels),
+        images=_read_images(reduced),
+        priority=reduced.get("priority", 0),
+        preemption_policy=reduced.get("preemptionPolicy", "PreemptLowerPriority"),
+        scheduler=reduced.get("schedulerName", DEFAULT_SCHEDULER),
+        gates=tuple(gate["name"] for gate in reduced.get("schedulingGates", ())),
+        claims=_read_claim_mounts(reduced),
+        disks=read_pod_disks(reduced),
         extended=any("/" in name for name in requests),
     )
 
 
-def _ports(spec: Object) -> tuple[Port, ...]:
+def _read_host_ports(spec: Object) -> tuple[Port, ...]:
     containers = [c for c in spec.get("initContainers", ()) if c.get("restartPolicy") == "Always"]
     containers += spec.get("containers", ())
     return tuple(
@@ -183,7 +186,7 @@ def _ports(spec: Object) -> tuple[Port, ...]:
     )
 
 
-def _images(spec: Object) -> tuple[str, ...]:
+def _read_images(spec: Object) -> tuple[str, ...]:
     names = [c.get("image", "") for c in (*spec.get("initContainers", ()), *spec.get("containers", ()))]
     names += [volume["image"].get("reference", "") for volume in spec.get("volumes", ()) if "image" in volume]
     return tuple(normal_image(name) for name in names)
@@ -194,11 +197,11 @@ def normal_image(name: str) -> str:
     return name if name.rfind(":") > name.rfind("/") else f"{name}:latest"
 
 
-def _claims(spec: Object) -> tuple[Mount, ...]:
-    return tuple(_mounts(spec.get("volumes", ())))
+def _read_claim_mounts(spec: Object) -> tuple[Mount, ...]:
+    return tuple(_iter_claim_mounts(spec.get("volumes", ())))
 
 
-def _mounts(volumes: Iterable[Object]) -> Iterable[Mount]:
+def _iter_claim_mounts(volumes: Iterable[Object]) -> Iterable[Mount]:
     for volume in volumes:
         if "persistentVolumeClaim" in volume:
             yield Mount(volume["persistentVolumeClaim"]["claimName"])

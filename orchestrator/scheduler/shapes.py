@@ -8,9 +8,9 @@ from dataclasses import replace
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.scheduler.framework import Profile
-from orchestrator.scheduler.pod_facts import PodFacts
+from orchestrator.scheduler.pod_facts import PodInfo
 from orchestrator.scheduler.shape import DEFAULT_SCHEDULER, DeviceClaims, Shape, shape_key, shape_of
-from orchestrator.scheduler.siblings import Siblings
+from orchestrator.scheduler.siblings import SiblingIndex
 from orchestrator.scheduler.terms import SYSTEM_SPREADING
 
 MAX_SHAPES = 4096
@@ -22,11 +22,13 @@ RESOURCE_CLAIMS = b"\xaeresourceClaims"
 """The MessagePack encoding of the field name ``resourceClaims``, for searching an encoded spec."""
 
 
-class Shapes:
-    """Pods with equal specs, labels and siblings are parsed once; pods that differ in other fields still share the
-    shape."""
+class ShapeCache:
+    """Gives pods that placement treats equally the same ``Shape``.
 
-    def __init__(self, siblings: Siblings, profiles: Mapping[str, Profile]) -> None:
+    Pods with equal specs, labels and siblings are parsed once; pods that differ in other fields still share the shape.
+    """
+
+    def __init__(self, siblings: SiblingIndex, profiles: Mapping[str, Profile]) -> None:
         self._siblings = siblings
         self._profiles = profiles
         self._parsed: OrderedDict[object, Shape] = OrderedDict()
@@ -35,52 +37,52 @@ class Shapes:
     def __len__(self) -> int:
         return len(self._parsed)
 
-    def of(self, facts: PodFacts) -> Shape:
-        default = self._default_selector(facts)
-        rest = facts.rest
-        named = facts.name if EPHEMERAL in rest else ""
-        alike = (rest, facts.namespace, frozenset(facts.labels.items()), repr(default), named)
-        shape = self._parsed.get(alike)
+    def get_shape(self, info: PodInfo) -> Shape:
+        default = self._find_default_selector(info)
+        rest = info.rest
+        pod_name = info.name if EPHEMERAL in rest else ""
+        cache_key = (rest, info.namespace, frozenset(info.labels.items()), repr(default), pod_name)
+        shape = self._parsed.get(cache_key)
         if shape is not None:
-            self._parsed.move_to_end(alike)
+            self._parsed.move_to_end(cache_key)
         else:
-            shape = self._parsed[alike] = self._intern(facts, default)
+            shape = self._parsed[cache_key] = self._intern_shape(info, default)
             for cache in (self._parsed, self._interned):
                 if len(cache) > MAX_SHAPES:
                     cache.popitem(last=False)
-        return _with_claims(shape, facts) if RESOURCE_CLAIMS in rest and not facts.node else shape
+        return _add_device_claims(shape, info) if RESOURCE_CLAIMS in rest and not info.node else shape
 
-    def _intern(self, facts: PodFacts, default: Object | None) -> Shape:
-        spec = facts.spec if not facts.node else {**facts.spec, "nodeName": ""}
-        key = shape_key(spec, facts.namespace, facts.labels, default, facts.name)
+    def _intern_shape(self, info: PodInfo, default: Object | None) -> Shape:
+        spec = info.spec if not info.node else {**info.spec, "nodeName": ""}
+        key = shape_key(spec, info.namespace, info.labels, default, info.name)
         shape = self._interned.get(key)
         if shape is None:
-            profile = self._profiles.get(facts.scheduler or DEFAULT_SCHEDULER)
+            profile = self._profiles.get(info.scheduler or DEFAULT_SCHEDULER)
             spreading = profile.spreading if profile is not None else SYSTEM_SPREADING
             shape = self._interned[key] = shape_of(
-                spec, facts.namespace, facts.labels, default, pod=facts.name, spreading=spreading
+                spec, info.namespace, info.labels, default, pod=info.name, spreading=spreading
             )
         return shape
 
-    def _default_selector(self, facts: PodFacts) -> Object | None:
-        profile = self._profiles.get(facts.scheduler or DEFAULT_SCHEDULER)
+    def _find_default_selector(self, info: PodInfo) -> Object | None:
+        profile = self._profiles.get(info.scheduler or DEFAULT_SCHEDULER)
         if profile is None or not profile.spreading.constraints:
             return None
-        return self._siblings.selector(facts.namespace, facts.labels, facts.owner)
+        return self._siblings.build_selector(info.namespace, info.labels, info.owner)
 
 
-def _with_claims(shape: Shape, facts: PodFacts) -> Shape:
-    entries = facts.spec.get("resourceClaims")
+def _add_device_claims(shape: Shape, info: PodInfo) -> Shape:
+    entries = info.spec.get("resourceClaims")
     if not entries:
         return shape
-    made = {status.name: status.resourceClaimName for status in facts.claims or ()}
+    generated_names = {status.name: status.resourceClaimName for status in info.claims or ()}
     templated = [entry["name"] for entry in entries if not entry.get("resourceClaimName")]
-    names = (entry.get("resourceClaimName") or made.get(entry["name"]) for entry in entries)
+    names = (entry.get("resourceClaimName") or generated_names.get(entry["name"]) for entry in entries)
     claims = DeviceClaims(
-        pod=facts.name,
-        uid=facts.uid,
+        pod=info.name,
+        uid=info.uid,
         names=tuple(dict.fromkeys(name for name in names if name)),
-        generated=frozenset(name for name in map(made.get, templated) if name),
-        complete=all(name in made for name in templated),
+        generated=frozenset(name for name in map(generated_names.get, templated) if name),
+        complete=all(name in generated_names for name in templated),
     )
-    return replace(shape, key=f"{shape.key} {facts.uid}", device_claims=claims)
+    return replace(shape, key=f"{shape.key} {info.uid}", device_claims=claims)

@@ -14,15 +14,15 @@ from typing import TYPE_CHECKING
 import numpy as np
 from numpy.typing import NDArray
 
-from orchestrator.scheduler.counters import Counters, PodClass
-from orchestrator.scheduler.node_facts import NodeFacts
+from orchestrator.scheduler.counters import PodClass, PodCounters
+from orchestrator.scheduler.node_facts import NodeInfo
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.taints import Taint
 from orchestrator.scheduler.terms import Labels
-from orchestrator.scheduler.volumes import Volumes
+from orchestrator.scheduler.volumes import VolumeState
 
 if TYPE_CHECKING:
-    from orchestrator.scheduler.devices.state import Devices
+    from orchestrator.scheduler.devices.state import DeviceState
 
 Ints = NDArray[np.int64]
 Mask = NDArray[np.bool_]
@@ -69,7 +69,7 @@ class Snapshot:
         self.size = 0
         self.names: list[str] = []
         self.columns: dict[str, int] = {}
-        self.facts: list[NodeFacts | None] = []
+        self.facts: list[NodeInfo | None] = []
         self.placed: dict[str, Placed] = {}
         self.on_node: list[dict[str, Placed]] = []
         self.present: Mask = np.zeros(FIRST_CAPACITY, np.bool_)
@@ -83,17 +83,17 @@ class Snapshot:
         self.taint_sets: dict[tuple[Taint, ...], int] = {(): 0}
         self.images: dict[str, dict[int, int]] = {}
         self.ports: dict[tuple[str, int], dict[int, dict[str, int]]] = {}
-        self.volumes = Volumes()
-        self.devices: Devices | None = None
+        self.volumes = VolumeState()
+        self.devices: DeviceState | None = None
         """ResourceClaims and devices; None until a pod may need them."""
         self.namespaces: dict[str, Labels] = {}
         self.nominated: dict[str, Placed] = {}
         """Pods with a nominated node, for which room is kept there, by uid."""
-        self.counters = Counters(FIRST_CAPACITY, self.namespace_labels)
+        self.counters = PodCounters(FIRST_CAPACITY, self.namespace_labels)
         self.version = 0
         """Incremented with every change, so that cached results can be recognized as stale."""
         self._labels: dict[str, LabelColumn] = {}
-        self._free: list[int] = []
+        self._free_columns: list[int] = []
         self._orphans: dict[str, dict[str, Placed]] = {}
 
     def namespace_labels(self, namespace: str) -> Labels:
@@ -105,13 +105,13 @@ class Snapshot:
 
     # nodes
 
-    def set_node(self, facts: NodeFacts) -> None:
+    def set_node(self, facts: NodeInfo) -> None:
         """Adds or changes a node. Pods that are already known to be on it are counted at once."""
         self.version += 1
         column = self.columns.get(facts.name)
         if column is None:
-            column = self._take_column(facts.name)
-        self._describe(column, facts)
+            column = self._allocate_column(facts.name)
+        self._write_node_column(column, facts)
         for pod in self._orphans.pop(facts.name, {}).values():
             self.place(pod)
 
@@ -126,22 +126,22 @@ class Snapshot:
         for pod in orphans:
             self._orphans.setdefault(name, {})[pod.uid] = pod
             self.placed[pod.uid] = pod
-        self._describe(column, NodeFacts(name, {}, (), False, {}, {}))
+        self._write_node_column(column, NodeInfo(name, {}, (), False, {}, {}))
         self.version += 1
         self.present[column] = False
         self.facts[column] = None
         self.names[column] = ""
         del self.columns[name]
-        heapq.heappush(self._free, column)
+        heapq.heappush(self._free_columns, column)
 
-    def _take_column(self, name: str) -> int:
-        if self._free:
-            column = heapq.heappop(self._free)
+    def _allocate_column(self, name: str) -> int:
+        if self._free_columns:
+            column = heapq.heappop(self._free_columns)
             self.names[column] = name
         else:
             column = self.size
             if column == len(self.present):
-                self._grow(2 * column)
+                self._grow_arrays(2 * column)
             self.size += 1
             self.names.append(name)
             self.facts.append(None)
@@ -150,35 +150,35 @@ class Snapshot:
         self.present[column] = True
         return column
 
-    def _grow(self, capacity: int) -> None:
-        def longer(array: Ints) -> Ints:
+    def _grow_arrays(self, capacity: int) -> None:
+        def extend_array(array: Ints) -> Ints:
             return np.concatenate([array, np.zeros(capacity - len(array), array.dtype)])
 
         self.present = np.concatenate([self.present, np.zeros(capacity - len(self.present), np.bool_)])
         self.unschedulable = np.concatenate(
             [self.unschedulable, np.zeros(capacity - len(self.unschedulable), np.bool_)]
         )
-        self._allocatable = [longer(array) for array in self._allocatable]
-        self._used = [longer(array) for array in self._used]
-        self.scored_cpu, self.scored_memory = longer(self.scored_cpu), longer(self.scored_memory)
-        self.taint_ids = longer(self.taint_ids)
+        self._allocatable = [extend_array(array) for array in self._allocatable]
+        self._used = [extend_array(array) for array in self._used]
+        self.scored_cpu, self.scored_memory = extend_array(self.scored_cpu), extend_array(self.scored_memory)
+        self.taint_ids = extend_array(self.taint_ids)
         for labels in self._labels.values():
-            labels.ids = longer(labels.ids)
+            labels.ids = extend_array(labels.ids)
         self.counters.grow(capacity)
 
-    def _describe(self, column: int, facts: NodeFacts) -> None:
-        before, self.facts[column] = self.facts[column], facts
-        self.unschedulable[column] = facts.unschedulable
-        self.taint_ids[column] = self.taint_sets.setdefault(facts.taints, len(self.taint_sets))
-        for name in {**facts.allocatable, **(before.allocatable if before else {})}:
-            self._allocatable[self.resource(name)][column] = facts.allocatable.get(name, 0)
+    def _write_node_column(self, column: int, info: NodeInfo) -> None:
+        before, self.facts[column] = self.facts[column], info
+        self.unschedulable[column] = info.unschedulable
+        self.taint_ids[column] = self.taint_sets.setdefault(info.taints, len(self.taint_sets))
+        for name in {**info.allocatable, **(before.allocatable if before else {})}:
+            self._allocatable[self.resource(name)][column] = info.allocatable.get(name, 0)
         for key, labels in self._labels.items():
-            labels.ids[column] = labels.intern(facts.labels.get(key))
+            labels.ids[column] = labels.intern(info.labels.get(key))
         for name in before.images if before else ():
             self.images[name].pop(column, None)
             if not self.images[name]:
                 del self.images[name]
-        for name, size in facts.images.items():
+        for name, size in info.images.items():
             self.images.setdefault(name, {})[column] = size
 
     # queries of filters and scores
@@ -202,13 +202,13 @@ class Snapshot:
 
         If ``key`` is a topology key, each id identifies a topology domain.
         """
-        known = self._labels.get(key)
-        if known is None:
-            known = self._labels[key] = LabelColumn(np.zeros(len(self.present), np.int64))
-            for column, facts in enumerate(self.facts):
-                if facts is not None:
-                    known.ids[column] = known.intern(facts.labels.get(key))
-        return known
+        cached = self._labels.get(key)
+        if cached is None:
+            cached = self._labels[key] = LabelColumn(np.zeros(len(self.present), np.int64))
+            for column, info in enumerate(self.facts):
+                if info is not None:
+                    cached.ids[column] = cached.intern(info.labels.get(key))
+        return cached
 
     def domains(self, key: str) -> Ints:
         return self.label(key).ids[: self.size]
@@ -235,7 +235,7 @@ class Snapshot:
             self._orphans.setdefault(pod.node, {})[pod.uid] = pod
             return
         self.on_node[column][pod.uid] = pod
-        self._count(pod, column, 1)
+        self._count_pod(pod, column, 1)
 
     def terminate(self, pod: Placed) -> None:
         """Marks a placed pod as terminating. It still occupies its node."""
@@ -256,10 +256,10 @@ class Snapshot:
                 self._orphans.pop(pod.node, None)
             return pod
         del self.on_node[column][uid]
-        self._count(pod, column, -1)
+        self._count_pod(pod, column, -1)
         return pod
 
-    def _count(self, pod: Placed, column: int, sign: int) -> None:
+    def _count_pod(self, pod: Placed, column: int, sign: int) -> None:
         self.version += 1
         shape = pod.shape
         for name, amount in shape.requests.items():

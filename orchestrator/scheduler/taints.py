@@ -37,37 +37,37 @@ class Toleration(msgspec.Struct, frozen=True, array_like=True):
             case "Exists":
                 return True
             case "Lt" | "Gt":
-                return self._compares(taint.value)
+                return self._tolerates_numerically(taint.value)
         return self.value == taint.value
 
-    def _compares(self, value: str) -> bool:
+    def _tolerates_numerically(self, value: str) -> bool:
         try:
-            ours, theirs = int(self.value), int(value)
+            bound, actual = int(self.value), int(value)
         except ValueError:
             return False
-        return theirs < ours if self.operator == "Lt" else theirs > ours
+        return actual < bound if self.operator == "Lt" else actual > bound
 
 
-def taints(spec: Object) -> tuple[Taint, ...]:
+def read_taints(spec: Object) -> tuple[Taint, ...]:
     return tuple(Taint(t.get("key", ""), t.get("value", ""), t.get("effect", "")) for t in spec.get("taints") or ())
 
 
-def tolerations(spec: Object) -> tuple[Toleration, ...]:
+def read_tolerations(spec: Object) -> tuple[Toleration, ...]:
     return tuple(
         Toleration(t.get("key", ""), t.get("operator") or "Equal", t.get("value", ""), t.get("effect", ""))
         for t in spec.get("tolerations") or ()
     )
 
 
-def tolerated(taint: Taint, allowed: Sequence[Toleration]) -> bool:
+def is_tolerated(taint: Taint, allowed: Sequence[Toleration]) -> bool:
     return any(toleration.tolerates(taint) for toleration in allowed)
 
 
-def keeps_out(node: Sequence[Taint], allowed: Sequence[Toleration]) -> bool:
+def has_untolerated_taint(node_taints: Sequence[Taint], allowed: Sequence[Toleration]) -> bool:
     """Whether the node has a taint that forbids scheduling and is not tolerated."""
-    return any(taint.effect in (NO_SCHEDULE, NO_EXECUTE) and not tolerated(taint, allowed) for taint in node)
+    return any(taint.effect in (NO_SCHEDULE, NO_EXECUTE) and not is_tolerated(taint, allowed) for taint in node_taints)
 
 
-def unwelcome(node: Sequence[Taint], allowed: Sequence[Toleration]) -> int:
+def count_untolerated_soft_taints(node_taints: Sequence[Taint], allowed: Sequence[Toleration]) -> int:
     """The number of ``PreferNoSchedule`` taints of the node that are not tolerated."""
-    return sum(taint.effect == PREFER_NO_SCHEDULE and not tolerated(taint, allowed) for taint in node)
+    return sum(taint.effect == PREFER_NO_SCHEDULE and not is_tolerated(taint, allowed) for taint in node_taints)

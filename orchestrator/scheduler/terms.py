@@ -53,7 +53,7 @@ class PodTerm:
 
 
 @dataclass(frozen=True, slots=True)
-class Spread:
+class SpreadRule:
     """One topology spread constraint. It counts pods in the pod's own namespace."""
 
     pods: PodSelector
@@ -83,45 +83,49 @@ class PodTerms:
         return bool(self.affinity or self.anti_affinity or self.preferred)
 
 
-def pod_terms(spec: Object, namespace: str, labels: Labels) -> PodTerms:
+def read_affinity_terms(spec: Object, namespace: str, labels: Labels) -> PodTerms:
     affinity = spec.get("affinity") or {}
-    near, far = affinity.get("podAffinity") or {}, affinity.get("podAntiAffinity") or {}
-    if not near and not far:
-        return _NONE
+    pod_affinity, anti_affinity = affinity.get("podAffinity") or {}, affinity.get("podAntiAffinity") or {}
+    if not pod_affinity and not anti_affinity:
+        return _NO_TERMS
 
-    def required(of: Object) -> tuple[PodTerm, ...]:
-        items = of.get("requiredDuringSchedulingIgnoredDuringExecution") or ()
-        return tuple(_term(item, namespace, labels, 0) for item in items)
+    def parse_required(section: Object) -> tuple[PodTerm, ...]:
+        items = section.get("requiredDuringSchedulingIgnoredDuringExecution") or ()
+        return tuple(_parse_affinity_term(item, namespace, labels, 0) for item in items)
 
-    def preferred(of: Object, sign: int) -> Iterable[PodTerm]:
-        for item in of.get("preferredDuringSchedulingIgnoredDuringExecution") or ():
-            yield _term(item["podAffinityTerm"], namespace, labels, sign * item["weight"])
+    def parse_preferred(section: Object, sign: int) -> Iterable[PodTerm]:
+        for item in section.get("preferredDuringSchedulingIgnoredDuringExecution") or ():
+            yield _parse_affinity_term(item["podAffinityTerm"], namespace, labels, sign * item["weight"])
 
-    return PodTerms(required(near), required(far), (*preferred(near, 1), *preferred(far, -1)))
+    return PodTerms(
+        parse_required(pod_affinity),
+        parse_required(anti_affinity),
+        (*parse_preferred(pod_affinity, 1), *parse_preferred(anti_affinity, -1)),
+    )
 
 
-_NONE = PodTerms()
+_NO_TERMS = PodTerms()
 
 
-def _term(obj: Object, namespace: str, labels: Labels, weight: int) -> PodTerm:
+def _parse_affinity_term(obj: Object, namespace: str, labels: Labels, weight: int) -> PodTerm:
     names = obj.get("namespaces") or ()
     namespace_selector = obj.get("namespaceSelector")
     if not names and namespace_selector is None:
         names = (namespace,)
-    selector = _with_keys(
+    selector = _add_label_keys(
         obj.get("labelSelector"), labels, obj.get("matchLabelKeys") or (), obj.get("mismatchLabelKeys") or ()
     )
-    return PodTerm(pod_selector(names, namespace_selector, selector), obj["topologyKey"], weight)
+    return PodTerm(build_pod_selector(names, namespace_selector, selector), obj["topologyKey"], weight)
 
 
-def spreads(spec: Object, namespace: str, labels: Labels) -> tuple[Spread, ...]:
-    return tuple(_spread(item, namespace, labels) for item in spec.get("topologySpreadConstraints") or ())
+def read_spread_rules(spec: Object, namespace: str, labels: Labels) -> tuple[SpreadRule, ...]:
+    return tuple(_parse_spread_rule(item, namespace, labels) for item in spec.get("topologySpreadConstraints") or ())
 
 
-def _spread(item: Object, namespace: str, labels: Labels) -> Spread:
-    selector = _with_keys(item.get("labelSelector"), labels, item.get("matchLabelKeys") or (), ())
-    pods = pod_selector((namespace,), None, selector)
-    return Spread(
+def _parse_spread_rule(item: Object, namespace: str, labels: Labels) -> SpreadRule:
+    selector = _add_label_keys(item.get("labelSelector"), labels, item.get("matchLabelKeys") or (), ())
+    pods = build_pod_selector((namespace,), None, selector)
+    return SpreadRule(
         pods=pods,
         topology=item["topologyKey"],
         max_skew=item["maxSkew"],
@@ -142,9 +146,9 @@ class DefaultSpreading:
     system: bool = False
     """These are the system defaults: nodes without a zone label also take part."""
 
-    def spreads(self, selector: Object, namespace: str, labels: Labels) -> tuple[Spread, ...]:
+    def spreads(self, selector: Object, namespace: str, labels: Labels) -> tuple[SpreadRule, ...]:
         items = [{**constraint, "labelSelector": selector} for constraint in self.constraints]
-        return spreads({"topologySpreadConstraints": items}, namespace, labels)
+        return read_spread_rules({"topologySpreadConstraints": items}, namespace, labels)
 
 
 _SOFT = {"whenUnsatisfiable": "ScheduleAnyway"}
@@ -153,11 +157,13 @@ SYSTEM_SPREADING = DefaultSpreading(
 )
 
 
-def _with_keys(selector: Object | None, labels: Labels, same: Iterable[str], other: Iterable[str]) -> Object | None:
+def _add_label_keys(
+    selector: Object | None, labels: Labels, match_keys: Iterable[str], mismatch_keys: Iterable[str]
+) -> Object | None:
     """The selector, extended by ``matchLabelKeys`` and ``mismatchLabelKeys`` (KEP-3633) with the pod's label values."""
     extra: list[dict[str, Any]] = [
         {"key": key, "operator": operator, "values": [labels[key]]}
-        for keys, operator in ((same, "In"), (other, "NotIn"))
+        for keys, operator in ((match_keys, "In"), (mismatch_keys, "NotIn"))
         for key in keys
         if key in labels
     ]
@@ -166,14 +172,16 @@ def _with_keys(selector: Object | None, labels: Labels, same: Iterable[str], oth
     return {**selector, "matchExpressions": [*(selector.get("matchExpressions") or ()), *extra]}
 
 
-def pod_selector(namespaces: Iterable[str], namespace_selector: Object | None, selector: Object | None) -> PodSelector:
+def build_pod_selector(
+    namespaces: Iterable[str], namespace_selector: Object | None, selector: Object | None
+) -> PodSelector:
     names = frozenset(namespaces)
     texts = [json.dumps(obj, sort_keys=True) for obj in (namespace_selector, selector)]
     key = "\n".join([",".join(sorted(names)), *texts])
-    return PodSelector(key, names, _parsed(texts[0]), _parsed(texts[1]))
+    return PodSelector(key, names, _parse_selector(texts[0]), _parse_selector(texts[1]))
 
 
 @lru_cache(maxsize=SELECTOR_CACHE)
-def _parsed(text: str) -> Selector | None:
+def _parse_selector(text: str) -> Selector | None:
     obj = json.loads(text)
     return None if obj is None else from_label_selector(obj)

@@ -1,4 +1,5 @@
-"""Resolves bindings that got no answer. They may have been made, so their pods keep their room until this is known."""
+"""Resolves bindings that got no response. They may have been made, so their pods keep their room until this is
+known."""
 
 from __future__ import annotations
 
@@ -15,27 +16,27 @@ from orchestrator.client.protocol import Request, Response
 if TYPE_CHECKING:
     from orchestrator.scheduler.outcome import Assignment
 
-AGAIN_SECONDS = 0.5
+RETRY_SECONDS = 0.5
 """The delay before an unanswered binding is sent again."""
 CREATED = 201
 
 
-async def outcomes(
+async def resolve_binding_results(
     client: Client, clock: Clock, assignments: Sequence[Assignment], bindings: Sequence[Request]
 ) -> list[int]:
     """The final HTTP status code of each assignment. Sends the bindings again until the API server answers. A pod that
     is on the requested node counts as bound, whichever request did it."""
-    where = [requests.get(PODS, *reversed(each.key.split("/"))) for each in assignments]
+    pod_reads = [requests.get(PODS, *reversed(assignment.key.split("/"))) for assignment in assignments]
     while True:
-        await clock.sleep(AGAIN_SECONDS)
+        await clock.sleep(RETRY_SECONDS)
         try:
-            answers = await client.batch(list(bindings))
-            pods = await client.batch(where)
+            responses = await client.batch(list(bindings))
+            pods = await client.batch(pod_reads)
         except TransportError:
             continue
         return [
-            CREATED if _is_bound(pod, each) else answer.code
-            for each, answer, pod in zip(assignments, answers, pods, strict=True)
+            CREATED if _is_bound(pod, assignment) else response.code
+            for assignment, response, pod in zip(assignments, responses, pods, strict=True)
         ]
 
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from orchestrator.scheduler.outcome import Assignment, VolumeWork
-from orchestrator.scheduler.volumes import VolumePlan, Volumes
+from orchestrator.scheduler.volumes import VolumePlan, VolumeState
 
 
 @dataclass(frozen=True, slots=True)
-class _Binding:
+class _PendingVolumeBinding:
     work: VolumeWork
     deadline: float
 
@@ -17,18 +17,18 @@ class _Binding:
 class VolumeBindings:
     """Tracks the pods that wait for their volumes, by pod uid, with at most one entry per assumed pod."""
 
-    def __init__(self, volumes: Volumes) -> None:
+    def __init__(self, volumes: VolumeState) -> None:
         self._volumes = volumes
-        self._bindings: dict[str, _Binding] = {}
+        self._bindings: dict[str, _PendingVolumeBinding] = {}
 
     def begin(self, work: VolumeWork, deadline: float) -> None:
         self._volumes.assume(work.plan, work.assignment.node)
-        self._bindings[work.assignment.uid] = _Binding(work, deadline)
+        self._bindings[work.assignment.uid] = _PendingVolumeBinding(work, deadline)
 
-    def waits(self, uid: str) -> bool:
+    def is_waiting(self, uid: str) -> bool:
         return uid in self._bindings
 
-    def pop(self, uid: str) -> None:
+    def forget_pod(self, uid: str) -> None:
         """Forgets a pod that is bound or gone. Claims and volumes that were written stay as they are."""
         self._bindings.pop(uid, None)
 
@@ -39,36 +39,36 @@ class VolumeBindings:
             self._volumes.forget(binding.work.plan)
         return binding is not None
 
-    def deadline(self) -> float | None:
+    def next_deadline(self) -> float | None:
         return min((binding.deadline for binding in self._bindings.values()), default=None)
 
-    def follow(self, now: float) -> tuple[list[Assignment], list[Assignment]]:
+    def collect_finished(self, now: float) -> tuple[list[Assignment], list[Assignment]]:
         """Returns the pods whose volumes are bound, which are no longer tracked, and the pods whose volumes failed or
         timed out."""
         bound: list[Assignment] = []
-        lost: list[Assignment] = []
+        failed: list[Assignment] = []
         for uid, binding in list(self._bindings.items()):
             if self._is_bound(binding.work.plan):
                 del self._bindings[uid]
                 bound.append(binding.work.assignment)
-            elif binding.deadline <= now or self._is_lost(binding.work):
-                lost.append(binding.work.assignment)
-        return bound, lost
+            elif binding.deadline <= now or self._has_failed(binding.work):
+                failed.append(binding.work.assignment)
+        return bound, failed
 
     def _is_bound(self, plan: VolumePlan) -> bool:
-        claims = (self._volumes.claim(key) for key in _keys(plan))
+        claims = (self._volumes.claim(key) for key in _claim_keys(plan))
         return all(claim is not None and claim.bound for claim in claims)
 
-    def _is_lost(self, work: VolumeWork) -> bool:
+    def _has_failed(self, work: VolumeWork) -> bool:
         """Whether a claim is gone, or its provisioner gave up, which it reports by removing the selected node from the
         claim."""
         volumes = self._volumes
-        if any(claim is None or claim.deleting for claim in map(volumes.claim, _keys(work.plan))):
+        if any(claim is None or claim.deleting for claim in map(volumes.claim, _claim_keys(work.plan))):
             return True
-        made = [volumes.claim(claim.key) for claim in work.plan.made]
+        provisioned = [volumes.claim(claim.key) for claim in work.plan.to_provision]
         node = work.assignment.node
-        return any(claim is not None and not claim.bound and claim.selected_node != node for claim in made)
+        return any(claim is not None and not claim.bound and claim.selected_node != node for claim in provisioned)
 
 
-def _keys(plan: VolumePlan) -> list[str]:
-    return [claim.key for _, claim in plan.taken] + [claim.key for claim in plan.made]
+def _claim_keys(plan: VolumePlan) -> list[str]:
+    return [claim.key for _, claim in plan.static_bindings] + [claim.key for claim in plan.to_provision]

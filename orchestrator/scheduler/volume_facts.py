@@ -1,4 +1,4 @@
-"""The fields of claims, volumes, storage classes and CSI nodes that placement reads. Updates with equal facts are
+"""The fields of claims, volumes, storage classes and CSI nodes that placement reads. Updates that leave them equal are
 ignored."""
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from orchestrator.api.volumes import BETA_CLASS, BIND_COMPLETED, NO_PROVISIONER,
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
-from orchestrator.scheduler.node_selector import NodeTerm, node_term
+from orchestrator.scheduler.node_selector import NodeTerm, parse_node_term
 from orchestrator.scheduler.terms import Labels
 
 READ_WRITE_ONCE_POD = "ReadWriteOncePod"
@@ -21,7 +21,7 @@ Topology = tuple[tuple[str, frozenset[str]], ...]
 
 
 @dataclass(frozen=True, slots=True)
-class ClaimFacts:
+class ClaimInfo:
     """A PersistentVolumeClaim. ``bound``: its volume is named and the volume controller has completed the binding."""
 
     namespace: str
@@ -48,7 +48,7 @@ class ClaimFacts:
 
 
 @dataclass(frozen=True, slots=True)
-class VolumeFacts:
+class VolumeInfo:
     """A PersistentVolume."""
 
     name: str
@@ -68,10 +68,10 @@ class VolumeFacts:
     driver: str
     handle: str
 
-    def is_for(self, claim: ClaimFacts) -> bool:
+    def is_reserved_for(self, claim: ClaimInfo) -> bool:
         return self.claim == claim.key and self.claim_uid in ("", claim.uid)
 
-    def suits(self, claim: ClaimFacts) -> bool:
+    def satisfies(self, claim: ClaimInfo) -> bool:
         return (
             not self.deleting
             and self.available
@@ -84,21 +84,21 @@ class VolumeFacts:
 
 
 @dataclass(frozen=True, slots=True)
-class ClassFacts:
+class StorageClassInfo:
     """A StorageClass."""
 
     provisioner: str
-    waits: bool
+    waits_for_consumer: bool
     """``WaitForFirstConsumer``: the scheduler binds the claim together with its first pod."""
     topologies: tuple[Topology, ...]
 
     @property
-    def provisions(self) -> bool:
+    def can_provision(self) -> bool:
         return self.provisioner not in ("", NO_PROVISIONER)
 
 
 @dataclass(frozen=True, slots=True)
-class CapacityFacts:
+class StorageCapacityInfo:
     """A CSIStorageCapacity: the largest volume of a class that can be provisioned for some nodes."""
 
     storage_class: str
@@ -107,13 +107,13 @@ class CapacityFacts:
     """The node selector terms for the nodes that can use this storage; None means all nodes."""
 
 
-def claim_facts(claim: Object) -> ClaimFacts:
+def read_claim_info(claim: Object) -> ClaimInfo:
     metadata, spec, status = claim["metadata"], claim.get("spec") or {}, claim.get("status") or {}
     annotations = metadata.get("annotations") or {}
     volume = spec.get("volumeName") or ""
-    stated = spec.get("selector")
-    owners = [each for each in metadata.get("ownerReferences") or () if each.get("controller")]
-    return ClaimFacts(
+    selector = spec.get("selector")
+    owners = [reference for reference in metadata.get("ownerReferences") or () if reference.get("controller")]
+    return ClaimInfo(
         namespace=metadata["namespace"],
         name=metadata["name"],
         uid=metadata.get("uid", ""),
@@ -122,22 +122,22 @@ def claim_facts(claim: Object) -> ClaimFacts:
         bound=bool(volume) and BIND_COMPLETED in annotations,
         lost=status.get("phase") == "Lost",
         deleting="deletionTimestamp" in metadata,
-        storage_class=_class(annotations, spec),
+        storage_class=_read_storage_class(annotations, spec),
         selected_node=annotations.get(SELECTED_NODE, ""),
-        size=_bytes((spec.get("resources") or {}).get("requests")),
+        size=_read_storage_bytes((spec.get("resources") or {}).get("requests")),
         modes=frozenset(spec.get("accessModes") or ()),
         volume_mode=spec.get("volumeMode") or "Filesystem",
-        selector=from_label_selector(stated) if stated else None,
+        selector=from_label_selector(selector) if selector else None,
         owner=owners[0]["name"] if owners else "",
     )
 
 
-def volume_facts(volume: Object) -> VolumeFacts:
+def read_volume_info(volume: Object) -> VolumeInfo:
     metadata, spec, status = volume["metadata"], volume.get("spec") or {}, volume.get("status") or {}
     reference = spec.get("claimRef") or {}
     required = (spec.get("nodeAffinity") or {}).get("required")
     csi = spec.get("csi") or {}
-    return VolumeFacts(
+    return VolumeInfo(
         name=metadata["name"],
         revision=int(metadata.get("resourceVersion") or 0),
         labels=metadata.get("labels") or {},
@@ -145,37 +145,40 @@ def volume_facts(volume: Object) -> VolumeFacts:
         available=status.get("phase") == "Available",
         claim=f"{reference.get('namespace', '')}/{reference['name']}" if reference else "",
         claim_uid=reference.get("uid", ""),
-        storage_class=_class(metadata.get("annotations") or {}, spec),
-        size=_bytes(spec.get("capacity")),
+        storage_class=_read_storage_class(metadata.get("annotations") or {}, spec),
+        size=_read_storage_bytes(spec.get("capacity")),
         modes=frozenset(spec.get("accessModes") or ()),
         volume_mode=spec.get("volumeMode") or "Filesystem",
-        terms=None if required is None else tuple(map(node_term, required.get("nodeSelectorTerms") or ())),
+        terms=None if required is None else tuple(map(parse_node_term, required.get("nodeSelectorTerms") or ())),
         driver=csi.get("driver", ""),
         handle=csi.get("volumeHandle", ""),
     )
 
 
-def class_facts(storage_class: Object) -> ClassFacts:
+def read_class_info(storage_class: Object) -> StorageClassInfo:
     topologies = tuple(
-        tuple((each["key"], frozenset(each["values"])) for each in term.get("matchLabelExpressions") or ())
+        tuple(
+            (expression["key"], frozenset(expression["values"]))
+            for expression in term.get("matchLabelExpressions") or ()
+        )
         for term in storage_class.get("allowedTopologies") or ()
     )
     waits = storage_class.get("volumeBindingMode") == WAIT
-    return ClassFacts(storage_class.get("provisioner", ""), waits, topologies)
+    return StorageClassInfo(storage_class.get("provisioner", ""), waits, topologies)
 
 
-def capacity_facts(capacity: Object) -> CapacityFacts | None:
-    """The facts of a CSIStorageCapacity; None if it has no size or no topology, which means that no storage is
-    available."""
+def read_capacity_info(capacity: Object) -> StorageCapacityInfo | None:
+    """The placement fields of a CSIStorageCapacity; None if it has no size or no topology, which means that no storage
+    is available."""
     topology, limit = capacity.get("nodeTopology"), capacity.get("maximumVolumeSize") or capacity.get("capacity")
     if topology is None or limit is None:
         return None
     labels = [
         {"key": key, "operator": "In", "values": [value]} for key, value in (topology.get("matchLabels") or {}).items()
     ]
-    wanted = [*labels, *(topology.get("matchExpressions") or ())]
-    terms = (node_term({"matchExpressions": wanted}),) if wanted else None
-    return CapacityFacts(capacity["storageClassName"], Quantity.parse(str(limit)).value(), terms)
+    expressions = [*labels, *(topology.get("matchExpressions") or ())]
+    terms = (parse_node_term({"matchExpressions": expressions}),) if expressions else None
+    return StorageCapacityInfo(capacity["storageClassName"], Quantity.parse(str(limit)).value(), terms)
 
 
 def reports_capacity(csi_driver: Object) -> bool:
@@ -183,16 +186,16 @@ def reports_capacity(csi_driver: Object) -> bool:
     return bool((csi_driver.get("spec") or {}).get("storageCapacity"))
 
 
-def volume_limits(csi_node: Object) -> dict[str, int]:
+def read_volume_limits(csi_node: Object) -> dict[str, int]:
     """The number of volumes of each driver that can be attached to the node. Drivers without a limit are left out."""
     drivers = (csi_node.get("spec") or {}).get("drivers") or ()
     counts = {driver["name"]: (driver.get("allocatable") or {}).get("count") for driver in drivers}
     return {name: count for name, count in counts.items() if count is not None}
 
 
-def _class(annotations: Mapping[str, str], spec: Object) -> str:
+def _read_storage_class(annotations: Mapping[str, str], spec: Object) -> str:
     return str(annotations.get(BETA_CLASS) or spec.get("storageClassName") or "")
 
 
-def _bytes(resources: Mapping[str, Any] | None) -> int:
+def _read_storage_bytes(resources: Mapping[str, Any] | None) -> int:
     return Quantity.parse(str((resources or {}).get("storage", "0"))).value()

@@ -9,14 +9,14 @@ from orchestrator.api.volumes import BOUND_BY_CONTROLLER, SELECTED_NODE
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client import requests
 from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
-from orchestrator.client.protocol import Request, Want
+from orchestrator.client.protocol import Request, ResponseDetail
 
 if TYPE_CHECKING:
-    from orchestrator.scheduler.outcome import Assignment, Refusal
-    from orchestrator.scheduler.volume_facts import ClaimFacts, VolumeFacts
+    from orchestrator.scheduler.outcome import Assignment, UnschedulablePod
+    from orchestrator.scheduler.volume_facts import ClaimInfo, VolumeInfo
 
 
-def bind(assignment: Assignment) -> Request:
+def build_binding_request(assignment: Assignment) -> Request:
     namespace, _, name = assignment.key.partition("/")
     body: Object = {
         "apiVersion": "v1",
@@ -29,7 +29,7 @@ def bind(assignment: Assignment) -> Request:
     return requests.create_sub(PODS, name, namespace, "binding", body)
 
 
-def take_volume(volume: VolumeFacts, claim: ClaimFacts) -> Request:
+def build_reserve_volume_patch(volume: VolumeInfo, claim: ClaimInfo) -> Request:
     reference = {
         "apiVersion": "v1",
         "kind": "PersistentVolumeClaim",
@@ -42,49 +42,51 @@ def take_volume(volume: VolumeFacts, claim: ClaimFacts) -> Request:
     if not volume.claim:
         metadata["annotations"] = {BOUND_BY_CONTROLLER: "yes"}
     document: Object = {"metadata": metadata, "spec": {"claimRef": reference}}
-    return requests.patch(PERSISTENTVOLUMES, volume.name, "", document, want=Want.REVISION)
+    return requests.patch(PERSISTENTVOLUMES, volume.name, "", document, want=ResponseDetail.REVISION)
 
 
-def select_node(claim: ClaimFacts, node: str) -> Request:
+def build_selected_node_patch(claim: ClaimInfo, node: str) -> Request:
     metadata = {"uid": claim.uid, "annotations": {SELECTED_NODE: node}}
     return requests.patch(
-        PERSISTENTVOLUMECLAIMS, claim.name, claim.namespace, {"metadata": metadata}, want=Want.REVISION
+        PERSISTENTVOLUMECLAIMS, claim.name, claim.namespace, {"metadata": metadata}, want=ResponseDetail.REVISION
     )
 
 
-def patch_status(namespace: str, name: str, uid: str, status: Object) -> Request:
+def build_status_patch(namespace: str, name: str, uid: str, status: Object) -> Request:
     """A merge patch. The uid is a precondition, so that a new pod with the same name is not changed."""
     document: Object = {"metadata": {"uid": uid}, "status": status}
-    return requests.patch(PODS, name, namespace, document, subresource="status", want=Want.REVISION)
+    return requests.patch(PODS, name, namespace, document, subresource="status", want=ResponseDetail.REVISION)
 
 
-def refused_status(status: Object, generation: int, refusal: Refusal, now: str) -> Object | None:
+def build_unschedulable_status(
+    status: Object, generation: int, unschedulable: UnschedulablePod, now: str
+) -> Object | None:
     """The patch for the status of an unschedulable pod; None if the status already says so."""
-    condition = condition_of("PodScheduled", "False", refusal.reason, refusal.message, now, generation)
+    condition = build_condition("PodScheduled", "False", unschedulable.reason, unschedulable.message, now, generation)
     change: Object = {}
-    for held in status.get("conditions") or ():
-        if held["type"] == "PodScheduled":
-            same = all(held.get(name) == condition[name] for name in SAID)
-            if held.get("status") == "False":
-                condition["lastTransitionTime"] = held.get("lastTransitionTime", now)
+    for existing in status.get("conditions") or ():
+        if existing["type"] == "PodScheduled":
+            same = all(existing.get(name) == condition[name] for name in COMPARED_FIELDS)
+            if existing.get("status") == "False":
+                condition["lastTransitionTime"] = existing.get("lastTransitionTime", now)
             break
     else:
         same = False
     if not same:
-        change["conditions"] = with_condition(status.get("conditions"), condition)
-    if refusal.nominated is not None and refusal.nominated != status.get("nominatedNodeName", ""):
-        change["nominatedNodeName"] = refusal.nominated or None
+        change["conditions"] = replace_condition(status.get("conditions"), condition)
+    if unschedulable.nominated is not None and unschedulable.nominated != status.get("nominatedNodeName", ""):
+        change["nominatedNodeName"] = unschedulable.nominated or None
     return change or None
 
 
-SAID = ("status", "reason", "message", "observedGeneration")
+COMPARED_FIELDS = ("status", "reason", "message", "observedGeneration")
 
 
-def condition_of(kind: str, status: str, reason: str, message: str, now: str, generation: int) -> Object:
-    said = dict(zip(SAID, (status, reason, message, generation), strict=True))
-    return {"type": kind, **said, "lastTransitionTime": now}
+def build_condition(kind: str, status: str, reason: str, message: str, now: str, generation: int) -> Object:
+    fields = dict(zip(COMPARED_FIELDS, (status, reason, message, generation), strict=True))
+    return {"type": kind, **fields, "lastTransitionTime": now}
 
 
-def with_condition(conditions: Sequence[Object] | None, condition: Object) -> list[Object]:
+def replace_condition(conditions: Sequence[Object] | None, condition: Object) -> list[Object]:
     """The conditions with this one added or replaced. The list must be complete, since a merge patch replaces lists."""
-    return [held for held in conditions or () if held["type"] != condition["type"]] + [condition]
+    return [existing for existing in conditions or () if existing["type"] != condition["type"]] + [condition]

@@ -13,84 +13,87 @@ from zlib import crc32
 
 import msgspec
 
-from orchestrator.raft.entry import Entry, HardState
+from orchestrator.raft.entry import HardState, LogEntry
 
 _HEADER = Struct("<QQQQII")
 _ENTRY = Struct("<QI")
-_SEAL = Struct("<I")
-HEADER_BYTES = _HEADER.size + _SEAL.size
-ENTRY_BYTES = _ENTRY.size + _SEAL.size
+_CHECKSUM = Struct("<I")
+HEADER_BYTES = _HEADER.size + _CHECKSUM.size
+ENTRY_BYTES = _ENTRY.size + _CHECKSUM.size
 
 
-class Batch(msgspec.Struct, frozen=True):
+class AppendBatch(msgspec.Struct, frozen=True):
     """One append. ``first``: the index of its first entry, or 0. ``seal``: its last checksum."""
 
     state: HardState
     first: int
-    entries: list[Entry]
+    entries: list[LogEntry]
     seal: int
 
 
-class Damaged(Exception):
+class BatchDamaged(Exception):
     """The bytes are not a batch, are only the beginning of one, or do not follow the previous one."""
 
     def __init__(self, where: str, expected: str, found: str) -> None:
         super().__init__(f"{where}: expected {expected}, found {found}")
         self.where = where
         self.expected = expected
-        self.found = found
+        self.actual = found
 
 
-def encode_batch(state: HardState, entries: list[Entry], previous: int = 0) -> tuple[bytes, int]:
+def encode_batch(state: HardState, entries: list[LogEntry], previous: int = 0) -> tuple[bytes, int]:
     """Returns the bytes and their last checksum. ``previous``: that of the previous append (0 for the first)."""
     first = entries[0].index if entries else 0
     header = _HEADER.pack(state.term, state.vote, state.commit, first, len(entries), previous)
-    seal = crc32(header)
-    pieces = [header, _SEAL.pack(seal)]
-    pack, pack_seal = _ENTRY.pack, _SEAL.pack
+    checksum = crc32(header)
+    chunks = [header, _CHECKSUM.pack(checksum)]
+    pack, pack_checksum = _ENTRY.pack, _CHECKSUM.pack
     for entry in entries:
         head = pack(entry.term, len(entry.payload))
-        seal = crc32(entry.payload, crc32(head, seal))
-        pieces += (head, pack_seal(seal), entry.payload)
-    return b"".join(pieces), seal
+        checksum = crc32(entry.payload, crc32(head, checksum))
+        chunks += (head, pack_checksum(checksum), entry.payload)
+    return b"".join(chunks), checksum
 
 
-def decode_batch(data: bytes, previous: int | None = None) -> Batch:
-    """Raises ``Damaged``, also if the batch does not continue the checksum ``previous`` (None: not checked)."""
+def decode_batch(data: bytes, previous: int | None = None) -> AppendBatch:
+    """Decodes one append and verifies its checksums.
+
+    Raises ``BatchDamaged``, also if the batch does not continue the checksum ``previous`` (None: not checked).
+    """
     if len(data) < HEADER_BYTES:
-        raise Damaged("the batch's header", f"{HEADER_BYTES} bytes", f"{len(data)}")
-    seal = crc32(data[: _HEADER.size])
-    _verify("the batch's header", seal, data, _HEADER.size)
+        raise BatchDamaged("the batch's header", f"{HEADER_BYTES} bytes", f"{len(data)}")
+    checksum = crc32(data[: _HEADER.size])
+    _verify_checksum("the batch's header", checksum, data, _HEADER.size)
     term, vote, commit, first, count, follows = _HEADER.unpack_from(data)
     if previous is not None and follows != previous:
-        raise Damaged("the batch's header", f"one that follows the seal {previous:08x}", f"{follows:08x}")
+        raise BatchDamaged("the batch's header", f"one that follows the checksum {previous:08x}", f"{follows:08x}")
     entries = []
     position = HEADER_BYTES
     for index in range(first, first + count):
-        entry, seal = _entry(data, position, index, seal)
+        entry, checksum = _decode_entry(data, position, index, checksum)
         entries.append(entry)
         position += ENTRY_BYTES + len(entry.payload)
     if position != len(data):
-        raise Damaged("the batch's end", f"{position} bytes", f"{len(data)}")
-    return Batch(HardState(term, vote, commit), first, entries, seal)
+        raise BatchDamaged("the batch's end", f"{position} bytes", f"{len(data)}")
+    return AppendBatch(HardState(term, vote, commit), first, entries, checksum)
 
 
-def _entry(data: bytes, position: int, index: int, seal: int) -> tuple[Entry, int]:
+def _decode_entry(data: bytes, position: int, index: int, checksum: int) -> tuple[LogEntry, int]:
     """The entry that begins at ``position``, and its checksum."""
     where = f"entry {index}"
     start = position + ENTRY_BYTES
     if start > len(data):
-        raise Damaged(where, f"{ENTRY_BYTES} bytes of header", f"{len(data) - position}")
+        raise BatchDamaged(where, f"{ENTRY_BYTES} bytes of header", f"{len(data) - position}")
     term, length = _ENTRY.unpack_from(data, position)
     if start + length > len(data):
-        raise Damaged(where, f"a payload of {length} bytes", f"{len(data) - start}")
+        raise BatchDamaged(where, f"a payload of {length} bytes", f"{len(data) - start}")
     payload = data[start : start + length]
-    seal = crc32(payload, crc32(data[position : position + _ENTRY.size], seal))
-    _verify(where, seal, data, position + _ENTRY.size)
-    return Entry(index, term, payload), seal
+    checksum = crc32(payload, crc32(data[position : position + _ENTRY.size], checksum))
+    _verify_checksum(where, checksum, data, position + _ENTRY.size)
+    return LogEntry(index, term, payload), checksum
 
 
-def _verify(where: str, computed: int, data: bytes, position: int) -> None:
-    (written,) = _SEAL.unpack_from(data, position)
+def _verify_checksum(where: str, computed: int, data: bytes, position: int) -> None:
+    (written,) = _CHECKSUM.unpack_from(data, position)
     if computed != written:
-        raise Damaged(where, f"checksum {written:08x}", f"{computed:08x}")
+        raise BatchDamaged(where, f"checksum {written:08x}", f"{computed:08x}")

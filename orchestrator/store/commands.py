@@ -11,7 +11,7 @@ import msgspec
 from orchestrator.store.protocol import Change, Compare
 
 
-class Write(msgspec.Struct, frozen=True, array_like=True, tag=1):
+class WriteCommand(msgspec.Struct, frozen=True, array_like=True, tag=1):
     """Independent changes, each with its own revision and result."""
 
     at: int
@@ -19,7 +19,7 @@ class Write(msgspec.Struct, frozen=True, array_like=True, tag=1):
     request_id: str = ""
 
 
-class Transact(msgspec.Struct, frozen=True, array_like=True, tag=2):
+class TxnCommand(msgspec.Struct, frozen=True, array_like=True, tag=2):
     """Applies all of ``success`` or all of ``failure``, at one revision."""
 
     at: int
@@ -29,19 +29,19 @@ class Transact(msgspec.Struct, frozen=True, array_like=True, tag=2):
     request_id: str = ""
 
 
-class CompactTo(msgspec.Struct, frozen=True, array_like=True, tag=3):
+class CompactCommand(msgspec.Struct, frozen=True, array_like=True, tag=3):
     at: int
     revision: int
 
 
-class Grant(msgspec.Struct, frozen=True, array_like=True, tag=4):
+class GrantLeaseCommand(msgspec.Struct, frozen=True, array_like=True, tag=4):
     at: int
     ttl_milliseconds: int
     lease: int = 0
     """The requested number; 0: the next free one."""
 
 
-class Revoke(msgspec.Struct, frozen=True, array_like=True, tag=5):
+class RevokeLeaseCommand(msgspec.Struct, frozen=True, array_like=True, tag=5):
     """Ends a lease, on request or because the leader saw it expire."""
 
     at: int
@@ -49,18 +49,18 @@ class Revoke(msgspec.Struct, frozen=True, array_like=True, tag=5):
     expired: bool = False
 
 
-class SetQuota(msgspec.Struct, frozen=True, array_like=True, tag=6):
+class SetQuotaCommand(msgspec.Struct, frozen=True, array_like=True, tag=6):
     """The maximum size of keys and history in bytes (0: no limit). Every member must refuse the same changes."""
 
     at: int
     quota_bytes: int
 
 
-Command = Write | Transact | CompactTo | Grant | Revoke | SetQuota
+Command = WriteCommand | TxnCommand | CompactCommand | GrantLeaseCommand | RevokeLeaseCommand | SetQuotaCommand
 
 
-class _Numbered(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """A ``Change`` whose shared parts are replaced by their index in ``_SharedWrite.parts``."""
+class _IndexedChange(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """A ``Change`` whose shared parts are replaced by their index in ``_DeduplicatedWrite.parts``."""
 
     key: str
     parts: tuple[bytes | int | None, ...] | None
@@ -70,11 +70,11 @@ class _Numbered(msgspec.Struct, frozen=True, array_like=True, gc=False):
     cause: bytes
 
 
-class _SharedWrite(msgspec.Struct, frozen=True, array_like=True, tag=7):
-    """A ``Write`` that stores repeated parts only once, such as the equal specs of a hundred replicas."""
+class _DeduplicatedWrite(msgspec.Struct, frozen=True, array_like=True, tag=7):
+    """A ``WriteCommand`` that stores repeated parts only once, such as the equal specs of a hundred replicas."""
 
     at: int
-    changes: list[_Numbered]
+    changes: list[_IndexedChange]
     request_id: str
     parts: list[bytes]
 
@@ -83,46 +83,49 @@ MIN_SHARED_BYTES = 64
 """The minimum size of a value's part that a command stores only once. Shorter parts are stored inline each time."""
 
 _encode = msgspec.msgpack.Encoder().encode
-_decode = msgspec.msgpack.Decoder(Command | _SharedWrite).decode
+_decode = msgspec.msgpack.Decoder(Command | _DeduplicatedWrite).decode
 
 
 def encode_command(command: Command) -> bytes:
-    if isinstance(command, Write) and len(command.changes) > 1:
-        numbers = _shared_parts(command.changes)
-        if numbers:
-            return _encode(_numbered(command, numbers))
+    if isinstance(command, WriteCommand) and len(command.changes) > 1:
+        indexes = _index_repeated_parts(command.changes)
+        if indexes:
+            return _encode(_deduplicate_write(command, indexes))
     return _encode(command)
 
 
 def decode_command(payload: bytes) -> Command:
-    """Raises ``msgspec.DecodeError`` or ``msgspec.ValidationError`` for bytes that no version of Podium wrote."""
+    """Decodes a command from a log entry's payload.
+
+    Raises ``msgspec.DecodeError`` or ``msgspec.ValidationError`` for bytes that no version of Podium wrote.
+    """
     try:
-        command: Command | _SharedWrite = _decode(payload)
+        command: Command | _DeduplicatedWrite = _decode(payload)
     except UnicodeDecodeError as error:
         raise msgspec.DecodeError(str(error)) from error
-    return _whole(command) if isinstance(command, _SharedWrite) else command
+    return _expand_write(command) if isinstance(command, _DeduplicatedWrite) else command
 
 
-def _shared_parts(changes: list[Change]) -> dict[bytes, int]:
+def _index_repeated_parts(changes: list[Change]) -> dict[bytes, int]:
     """Assigns an index to each part of ``MIN_SHARED_BYTES`` or more that occurs repeatedly in the changes' values."""
     seen: set[bytes] = set()
-    numbers: dict[bytes, int] = {}
+    indexes: dict[bytes, int] = {}
     for change in changes:
         for part in change.parts or ():
             if part is not None and len(part) >= MIN_SHARED_BYTES:
                 if part in seen:
-                    numbers.setdefault(part, len(numbers))
+                    indexes.setdefault(part, len(indexes))
                 else:
                     seen.add(part)
-    return numbers
+    return indexes
 
 
-def _numbered(write: Write, numbers: dict[bytes, int]) -> _SharedWrite:
+def _deduplicate_write(write: WriteCommand, indexes: dict[bytes, int]) -> _DeduplicatedWrite:
     changes = [
-        _Numbered(
+        _IndexedChange(
             change.key,
             # A repeated part is replaced by its index. Other parts and None stay as they are.
-            None if change.parts is None else tuple([numbers.get(part, part) for part in change.parts]),  # type: ignore[arg-type]
+            None if change.parts is None else tuple([indexes.get(part, part) for part in change.parts]),  # type: ignore[arg-type]
             change.expect,
             change.fields,
             change.lease,
@@ -130,11 +133,11 @@ def _numbered(write: Write, numbers: dict[bytes, int]) -> _SharedWrite:
         )
         for change in write.changes
     ]
-    return _SharedWrite(write.at, changes, write.request_id, list(numbers))
+    return _DeduplicatedWrite(write.at, changes, write.request_id, list(indexes))
 
 
-def _whole(write: _SharedWrite) -> Write:
-    """Rebuilds the ``Write``: replaces each index in a value by the entry of ``write.parts`` that it refers to.
+def _expand_write(write: _DeduplicatedWrite) -> WriteCommand:
+    """Rebuilds the ``WriteCommand``: replaces each index in a value by the entry of ``write.parts`` that it refers to.
 
     Raises ``msgspec.ValidationError`` for an index that is out of range.
     """
@@ -155,4 +158,4 @@ def _whole(write: _SharedWrite) -> Write:
         ]
     except IndexError as error:
         raise msgspec.ValidationError(f"a part's number: expected less than {len(parts)}") from error
-    return Write(write.at, changes, write.request_id)
+    return WriteCommand(write.at, changes, write.request_id)

@@ -2,40 +2,40 @@
 
 from __future__ import annotations
 
-from orchestrator.store.protocol import Compare, Relation, Target, Value
+from orchestrator.store.protocol import Compare, CompareRelation, CompareTarget, Value
 
 
-def holds(compare: Compare, value: Value | None, revision: int) -> bool:
+def evaluate_compare(compare: Compare, value: Value | None, revision: int) -> bool:
     """Whether ``compare`` holds for ``value`` (None: the key does not exist) in a store at ``revision``."""
-    found: int | bytes
-    if compare.target is Target.REVISION:
-        found = revision
-    elif compare.target is Target.VALUE:
-        found = b"".join(value.parts) if value is not None else b""
+    actual: int | bytes
+    if compare.target is CompareTarget.REVISION:
+        actual = revision
+    elif compare.target is CompareTarget.VALUE:
+        actual = b"".join(value.parts) if value is not None else b""
     elif value is None:
-        found = 0
-    elif compare.target is Target.MOD_REVISION:
-        found = value.mod_revision
-    elif compare.target is Target.CREATE_REVISION:
-        found = value.create_revision
-    elif compare.target is Target.VERSION:
-        found = value.version
+        actual = 0
+    elif compare.target is CompareTarget.MOD_REVISION:
+        actual = value.mod_revision
+    elif compare.target is CompareTarget.CREATE_REVISION:
+        actual = value.create_revision
+    elif compare.target is CompareTarget.VERSION:
+        actual = value.version
     else:
-        found = value.lease
-    return _stands(compare.relation, found, compare.operand)
+        actual = value.lease
+    return _relation_holds(compare.relation, actual, compare.operand)
 
 
-def comparable(compare: Compare) -> bool:
+def has_valid_operand(compare: Compare) -> bool:
     """Whether the operand is of the target's type: bytes for VALUE, an integer for the others."""
-    return isinstance(compare.operand, bytes) == (compare.target is Target.VALUE)
+    return isinstance(compare.operand, bytes) == (compare.target is CompareTarget.VALUE)
 
 
-def _stands(relation: Relation, found: int | bytes, operand: int | bytes) -> bool:
-    if relation is Relation.EQUAL:
-        return found == operand
-    if relation is Relation.NOT_EQUAL:
-        return found != operand
-    if isinstance(found, bytes) != isinstance(operand, bytes):
+def _relation_holds(relation: CompareRelation, actual: int | bytes, operand: int | bytes) -> bool:
+    if relation is CompareRelation.EQUAL:
+        return actual == operand
+    if relation is CompareRelation.NOT_EQUAL:
+        return actual != operand
+    if isinstance(actual, bytes) != isinstance(operand, bytes):
         return False
-    greater: bool = found > operand  # type: ignore[operator]
-    return greater if relation is Relation.GREATER else not greater and found != operand
+    greater: bool = actual > operand  # type: ignore[operator]
+    return greater if relation is CompareRelation.GREATER else not greater and actual != operand

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from orchestrator.raft.core import Role
 from orchestrator.raft.ready import ReadIndex
 from orchestrator.store.replica import Replica
-from orchestrator.store.wire import Confirm, Confirmed, Wire
+from orchestrator.store.wire import MemberMessage, ReadIndexReply, ReadIndexRequest
 
 RETRY_TICKS = 10
 """The number of ticks without a reply after which the leader, or its successor, is asked again."""
@@ -20,31 +20,31 @@ GIVE_UP_TICKS = 750
 """The timeout in ticks for a proposal or read that no leader accepts. Request ids are kept for much longer."""
 NEVER = -1
 
-AnswerRead = Callable[[bool], None]
+ReadCallback = Callable[[bool], None]
 """A read's callback.
 
 True: this member has applied all writes acknowledged before the read. False: no leader confirms.
 """
-AnswerLease = Callable[[int | None], None]
+LeaseCallback = Callable[[int | None], None]
 """A lease renewal's callback. It gets the time to live in milliseconds; 0: no such lease; None: no leader confirms."""
 
 
-class _Read:
+class _PendingRead:
     """A read, or the renewal of ``lease``. ``origin``: the member that asked for it (0: this one)."""
 
-    __slots__ = ("age", "answers", "asked", "index", "lease", "origin", "origin_token")
+    __slots__ = ("age", "age_at_request", "callbacks", "index", "lease", "origin", "origin_token")
 
     def __init__(self, lease: int = 0, origin: int = 0, origin_token: int = 0) -> None:
         self.lease = lease
         self.origin = origin
         self.origin_token = origin_token
-        self.answers: list[AnswerLease] = []
+        self.callbacks: list[LeaseCallback] = []
         self.index = NEVER
-        self.asked = NEVER
+        self.age_at_request = NEVER
         self.age = 0
 
 
-class Reads:
+class PendingReads:
     """The pending reads and lease renewals.
 
     ``token`` returns a number that this member has never used for a request, not even before a restart. ``extend``
@@ -55,129 +55,129 @@ class Reads:
         self,
         replica: Replica,
         *,
-        send: Callable[[Wire], None],
+        send: Callable[[MemberMessage], None],
         token: Callable[[], int],
         extend: Callable[[int], int],
     ) -> None:
         self._replica = replica
-        self._number = replica.settings.member
+        self._member_id = replica.settings.member
         self._send = send
-        self._token = token
-        self._extend = extend
-        # The reads that arrived since the last ``ask``. The leader gets one request for all of them.
-        self._gathered: _Read | None = None
-        self._reads: dict[int, _Read] = {}
+        self._next_token = token
+        self._renew_lease = extend
+        # The reads that arrived since the last ``send_batched_reads``. The leader gets one request for all of them.
+        self._batched: _PendingRead | None = None
+        self._reads: dict[int, _PendingRead] = {}
 
     @property
-    def gathered(self) -> bool:
-        """Whether any reads have arrived since the last ``ask``."""
-        return self._gathered is not None
+    def has_batched_reads(self) -> bool:
+        """Whether any reads have arrived since the last ``send_batched_reads``."""
+        return self._batched is not None
 
     # Inputs
 
-    def read(self, answer: AnswerRead) -> None:
-        if self._gathered is None:
-            self._gathered = _Read()
-        self._gathered.answers.append(lambda ttl: answer(ttl is not None))
+    def read(self, callback: ReadCallback) -> None:
+        if self._batched is None:
+            self._batched = _PendingRead()
+        self._batched.callbacks.append(lambda ttl: callback(ttl is not None))
 
-    def keep_alive(self, lease: int, answer: AnswerLease) -> None:
-        read = _Read(lease)
-        read.answers.append(answer)
-        self._ask(read)
+    def keep_alive(self, lease: int, callback: LeaseCallback) -> None:
+        read = _PendingRead(lease)
+        read.callbacks.append(callback)
+        self._start_read(read)
 
-    def ask(self) -> None:
+    def send_batched_reads(self) -> None:
         """Sends one request for the gathered reads."""
-        if self._gathered is not None:
-            gathered, self._gathered = self._gathered, None
-            self._ask(gathered)
+        if self._batched is not None:
+            batched, self._batched = self._batched, None
+            self._start_read(batched)
 
     def tick(self) -> None:
         for token, read in list(self._reads.items()):
-            self._age(token, read)
+            self._tick_read(token, read)
 
-    def ask_again(self) -> None:
+    def resend_requests(self) -> None:
         """Repeats the open requests to a new leader."""
         for token, read in list(self._reads.items()):
             if read.index == NEVER and not read.origin:
-                self._confirm(token, read)
+                self._request_read_index(token, read)
 
-    def confirmed(self, reads: list[ReadIndex], lost: list[int]) -> None:
+    def on_read_indexes(self, reads: list[ReadIndex], lost: list[int]) -> None:
         """Takes the read indices from the Raft core, and serves the reads whose index is applied by now."""
         for confirmed in reads:
             if confirmed.token in self._reads:
                 self._reads[confirmed.token].index = confirmed.index
         for token in lost:
-            self._lose(token)
-        self._serve()
+            self._on_read_lost(token)
+        self._serve_ready_reads()
 
-    def on_confirm(self, confirm: Confirm) -> None:
-        if not self._leads:
-            self._send(Confirmed(self._number, confirm.sender, confirm.token, NEVER))
+    def on_read_index_request(self, request: ReadIndexRequest) -> None:
+        if not self._is_leader:
+            self._send(ReadIndexReply(self._member_id, request.sender, request.token, NEVER))
             return
-        self._ask(_Read(confirm.lease, confirm.sender, confirm.token))
+        self._start_read(_PendingRead(request.lease, request.sender, request.token))
 
-    def on_confirmed(self, confirmed: Confirmed) -> None:
-        read = self._reads.get(confirmed.token)
+    def on_read_index_reply(self, reply: ReadIndexReply) -> None:
+        read = self._reads.get(reply.token)
         if read is None or read.origin or read.index != NEVER:
             return
-        if confirmed.index == NEVER:
-            read.asked = read.age - RETRY_TICKS + 1  # retry at the next tick: another member may lead then
+        if reply.index == NEVER:
+            read.age_at_request = read.age - RETRY_TICKS + 1  # retry at the next tick: another member may lead then
         elif read.lease:
-            del self._reads[confirmed.token]
-            for answer in read.answers:
-                answer(confirmed.ttl_milliseconds)
+            del self._reads[reply.token]
+            for callback in read.callbacks:
+                callback(reply.ttl_milliseconds)
         else:
-            read.index = confirmed.index
-            self._serve()
+            read.index = reply.index
+            self._serve_ready_reads()
 
-    # Doing
+    # Internals
 
     @property
-    def _leads(self) -> bool:
+    def _is_leader(self) -> bool:
         return self._replica.raft.role is Role.LEADER
 
-    def _ask(self, read: _Read) -> None:
-        token = self._token()
+    def _start_read(self, read: _PendingRead) -> None:
+        token = self._next_token()
         self._reads[token] = read
-        self._confirm(token, read)
+        self._request_read_index(token, read)
 
-    def _confirm(self, token: int, read: _Read) -> None:
+    def _request_read_index(self, token: int, read: _PendingRead) -> None:
         """Asks the leader, or the core if this member leads."""
-        read.asked = read.age
-        if self._leads:
-            self._replica.raft.read(token)
+        read.age_at_request = read.age
+        if self._is_leader:
+            self._replica.raft.request_read_index(token)
         elif leader := self._replica.raft.leader:
-            self._send(Confirm(self._number, leader, token, read.lease))
+            self._send(ReadIndexRequest(self._member_id, leader, token, read.lease))
 
-    def _age(self, token: int, read: _Read) -> None:
+    def _tick_read(self, token: int, read: _PendingRead) -> None:
         read.age += 1
         if read.age > GIVE_UP_TICKS:
             del self._reads[token]
-            for answer in read.answers:
-                answer(None)
-        elif read.index == NEVER and not read.origin and read.age - read.asked >= RETRY_TICKS:
-            self._confirm(token, read)
+            for callback in read.callbacks:
+                callback(None)
+        elif read.index == NEVER and not read.origin and read.age - read.age_at_request >= RETRY_TICKS:
+            self._request_read_index(token, read)
 
-    def _lose(self, token: int) -> None:
+    def _on_read_lost(self, token: int) -> None:
         """The core cannot confirm the read, usually because this member no longer leads."""
         read = self._reads.get(token)
         if read is None:
             return
         if read.origin:
             del self._reads[token]
-            self._send(Confirmed(self._number, read.origin, read.origin_token, NEVER))
+            self._send(ReadIndexReply(self._member_id, read.origin, read.origin_token, NEVER))
         else:
-            read.asked = read.age - RETRY_TICKS + 1
+            read.age_at_request = read.age - RETRY_TICKS + 1
 
-    def _serve(self) -> None:
+    def _serve_ready_reads(self) -> None:
         """Serves the reads whose index is known and applied. For another member's read, a known index is enough."""
         applied = self._replica.applied
         for token, read in list(self._reads.items()):
             if read.index == NEVER or (read.index > applied and not (read.origin and not read.lease)):
                 continue
             del self._reads[token]
-            ttl = self._extend(read.lease) if read.lease else 0
+            ttl = self._renew_lease(read.lease) if read.lease else 0
             if read.origin:
-                self._send(Confirmed(self._number, read.origin, read.origin_token, read.index, ttl))
-            for answer in read.answers:
-                answer(ttl)
+                self._send(ReadIndexReply(self._member_id, read.origin, read.origin_token, read.index, ttl))
+            for callback in read.callbacks:
+                callback(ttl)

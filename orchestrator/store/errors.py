@@ -23,7 +23,7 @@ class ForeignLog(LogError):
     def __init__(self, path: str, found: str) -> None:
         super().__init__(f"{path} is not a Podium log ({found}): choose another data directory, or move the file away")
         self.path = path
-        self.found = found
+        self.actual = found
 
 
 class UnknownFormat(LogError):
@@ -32,7 +32,7 @@ class UnknownFormat(LogError):
     def __init__(self, path: str, found: int, known: int) -> None:
         super().__init__(f"{path} has format {found}, this version knows up to {known}: use a newer Podium")
         self.path = path
-        self.found = found
+        self.actual = found
         self.known = known
 
 
@@ -57,7 +57,7 @@ class LogCorrupt(LogError):
         self.path = path
         self.where = where
         self.expected = expected
-        self.found = found
+        self.actual = found
 
 
 class LogFailed(LogError):

@@ -11,13 +11,13 @@ class FieldIndex:
         self._keys: dict[tuple[str, str], set[str]] = {}
         self._shared: dict[tuple[tuple[str, str], ...], dict[str, str]] = {}
 
-    def shared(self, fields: dict[str, str]) -> dict[str, str]:
+    def intern_fields(self, fields: dict[str, str]) -> dict[str, str]:
         """Interns ``fields``: returns an equal dict that was seen earlier, or else ``fields`` itself."""
         if len(self._shared) >= MAX_SHARED:
             self._shared.clear()
         return self._shared.setdefault(tuple(fields.items()), fields)
 
-    def move(self, key: str, old: dict[str, str], new: dict[str, str]) -> None:
+    def update_key(self, key: str, old: dict[str, str], new: dict[str, str]) -> None:
         """Changes the fields of ``key`` from ``old`` to ``new``."""
         if old is new or old == new:
             return
@@ -31,7 +31,7 @@ class FieldIndex:
             if old.get(item[0]) != item[1]:
                 self._keys.setdefault(item, set()).add(key)
 
-    def keys(self, fields: dict[str, str], prefix: str, after: str = "") -> list[str]:
+    def find_keys(self, fields: dict[str, str], prefix: str, after: str = "") -> list[str]:
         """The keys with the prefix, after ``after``, that have all of ``fields`` (not empty), in order."""
         sets = sorted((self._keys.get(item, set()) for item in fields.items()), key=len)
         smallest, others = sets[0], sets[1:]
@@ -40,6 +40,6 @@ class FieldIndex:
         )
 
 
-def match(wanted: dict[str, str], fields: dict[str, str]) -> bool:
-    """Whether ``fields`` contains everything in ``wanted``."""
-    return all(fields.get(name) == value for name, value in wanted.items())
+def fields_match(required: dict[str, str], fields: dict[str, str]) -> bool:
+    """Whether ``fields`` contains everything in ``required``."""
+    return all(fields.get(name) == value for name, value in required.items())

@@ -13,15 +13,15 @@ class FileLock:
         self._path = path
         self._file: int | None = None
 
-    def take(self, what: str) -> None:
-        """Raises ``LogLocked`` for ``what`` if another process has the lock."""
+    def acquire(self, log_path: str) -> None:
+        """Acquires the lock. Raises ``LogLocked`` for ``log_path`` if another process has it."""
         file = os.open(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             holder = os.read(file, 32).decode("ascii", "replace").strip()
             os.close(file)
-            raise LogLocked(what, int(holder) if holder.isdigit() else None) from None
+            raise LogLocked(log_path, int(holder) if holder.isdigit() else None) from None
         except OSError:
             os.close(file)
             raise

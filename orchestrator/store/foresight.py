@@ -11,44 +11,48 @@ from operator import attrgetter
 
 import msgspec
 
-from orchestrator.store.commands import Command, Revoke, Transact, Write
+from orchestrator.store.commands import Command, RevokeLeaseCommand, TxnCommand, WriteCommand
 from orchestrator.store.protocol import AFTER
 
-_expect = attrgetter("expect")
+_get_expected_revision = attrgetter("expect")
 
 
-def depends(command: Command) -> bool:
+def has_dependent_change(command: Command) -> bool:
     """Whether a change of the command depends on another one."""
-    if not isinstance(command, Write) or len(command.changes) < 2:
+    if not isinstance(command, WriteCommand) or len(command.changes) < 2:
         return False
-    return AFTER in map(_expect, command.changes)
+    return AFTER in map(_get_expected_revision, command.changes)
 
 
-def foreseen(commands: Sequence[Command], revision: int, pending: Sequence[Command]) -> list[Command]:
+def predict_revisions(commands: Sequence[Command], revision: int, pending: Sequence[Command]) -> list[Command]:
     """The commands with numbers in place of ``AFTER``. ``revision``: the store's revision before ``pending``."""
-    revision += sum(map(_revisions, pending))
-    found: list[Command] = []
+    revision += sum(map(_count_revisions, pending))
+    resolved: list[Command] = []
     for command in commands:
-        found.append(_numbered(command, revision) if isinstance(command, Write) and depends(command) else command)
-        revision += _revisions(command)
-    return found
+        resolved.append(
+            _resolve_after_markers(command, revision)
+            if isinstance(command, WriteCommand) and has_dependent_change(command)
+            else command
+        )
+        revision += _count_revisions(command)
+    return resolved
 
 
-def _revisions(command: Command) -> int:
+def _count_revisions(command: Command) -> int:
     """How many revisions the command uses if it succeeds."""
-    if isinstance(command, Write):
+    if isinstance(command, WriteCommand):
         return len(command.changes)
-    return int(isinstance(command, Revoke) or (isinstance(command, Transact) and bool(command.success)))
+    return int(isinstance(command, RevokeLeaseCommand) or (isinstance(command, TxnCommand) and bool(command.success)))
 
 
-def _numbered(write: Write, revision: int) -> Write:
-    made: dict[str, int] = {}
+def _resolve_after_markers(write: WriteCommand, revision: int) -> WriteCommand:
+    revision_by_key: dict[str, int] = {}
     changes = []
     for change in write.changes:
         revision += 1
-        if change.expect == AFTER and change.key in made:
-            changes.append(msgspec.structs.replace(change, expect=made[change.key]))
+        if change.expect == AFTER and change.key in revision_by_key:
+            changes.append(msgspec.structs.replace(change, expect=revision_by_key[change.key]))
         else:
             changes.append(change)
-        made[change.key] = revision
+        revision_by_key[change.key] = revision
     return msgspec.structs.replace(write, changes=changes)

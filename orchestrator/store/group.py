@@ -7,7 +7,7 @@ from typing import Protocol
 import msgspec
 
 from actors import Tell
-from orchestrator.raft.settings import Settings
+from orchestrator.raft.settings import RaftSettings
 
 TICK_SECONDS = 0.02
 """The length of a Raft tick. It is short, so that two members seldom stand for election in the same tick."""
@@ -33,17 +33,17 @@ class MemberLost(Tell, wire_name="orchestrator.store.group.MemberLost"):
     member: int
 
 
-class Transport(Protocol):
+class MemberTransport(Protocol):
     """Sends messages to the other members. They may be lost, duplicated, delayed or reordered."""
 
     def send(self, to: int, frame: bytes) -> None:
         """Never waits and never raises. The receiving end tells its store ``FromMember(frame)``."""
 
 
-class Group(msgspec.Struct, frozen=True):
-    settings: Settings
-    transport: Transport
+class RaftGroup(msgspec.Struct, frozen=True):
+    settings: RaftSettings
+    transport: MemberTransport
     tick_seconds: float = TICK_SECONDS
 
-    def name(self, member: int) -> str:
+    def member_name(self, member: int) -> str:
         return f"member-{member}"

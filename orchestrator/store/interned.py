@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
-from orchestrator.apimachinery.interned import MIN_BYTES, cached
+from orchestrator.apimachinery.interned import MIN_BYTES, lookup_cached_part
 from orchestrator.store.protocol import Change
 
 
-def interned_changes(changes: list[Change]) -> list[Change]:
+def intern_changes(changes: list[Change]) -> list[Change]:
     """The same changes, with each part replaced by an equal object that was seen before, if there is one."""
-    return [_change(change) for change in changes]
+    return [_intern_change(change) for change in changes]
 
 
-def _change(change: Change) -> Change:
+def _intern_change(change: Change) -> Change:
     if not change.parts:
         return change
     # ``interned`` is inlined here to save a call for each part.
-    parts = tuple([part if part is None or len(part) < MIN_BYTES else cached(part) for part in change.parts])
+    parts = tuple(
+        [part if part is None or len(part) < MIN_BYTES else lookup_cached_part(part) for part in change.parts]
+    )
     return Change(change.key, parts, change.expect, change.fields, change.lease, change.cause)

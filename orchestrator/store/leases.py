@@ -11,10 +11,10 @@ class Lease(msgspec.Struct, array_like=True):
     keys: set[str] = set()
 
 
-class Leases:
+class LeaseTable:
     def __init__(self) -> None:
         self._leases: dict[int, Lease] = {}
-        self.granted = 0
+        self.last_generated_id = 0
         """The last lease id that the store generated. It never generates the same id twice."""
 
     def __contains__(self, lease: int) -> bool:
@@ -26,14 +26,14 @@ class Leases:
     def all(self) -> list[Lease]:
         return list(self._leases.values())
 
-    def grant(self, ttl_milliseconds: int, wanted: int = 0) -> Lease | None:
-        """Creates a lease with the id ``wanted`` (0: a generated id). Returns None if that id is taken."""
-        if wanted in self._leases:
+    def grant(self, ttl_milliseconds: int, lease_id: int = 0) -> Lease | None:
+        """Creates a lease with the id ``lease_id`` (0: a generated id). Returns None if that id is taken."""
+        if lease_id in self._leases:
             return None
-        while not wanted:
-            self.granted += 1
-            wanted = self.granted if self.granted not in self._leases else 0
-        lease = self._leases[wanted] = Lease(wanted, ttl_milliseconds)
+        while not lease_id:
+            self.last_generated_id += 1
+            lease_id = self.last_generated_id if self.last_generated_id not in self._leases else 0
+        lease = self._leases[lease_id] = Lease(lease_id, ttl_milliseconds)
         return lease
 
     def restore(self, lease: int, ttl_milliseconds: int) -> None:
@@ -44,7 +44,7 @@ class Leases:
         ended = self._leases.pop(lease, None)
         return sorted(ended.keys) if ended is not None else []
 
-    def move(self, key: str, old: int, new: int) -> None:
+    def move_key(self, key: str, old: int, new: int) -> None:
         """Moves ``key`` from the lease ``old`` to ``new`` (0: none)."""
         if old and old in self._leases:
             self._leases[old].keys.discard(key)

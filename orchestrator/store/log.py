@@ -10,15 +10,15 @@ from typing import Protocol
 
 import msgspec
 
-from orchestrator.raft.entry import Entry, HardState, Mark
+from orchestrator.raft.entry import HardState, LogEntry, LogPosition
 
 
-class Recovered(msgspec.Struct, frozen=True):
+class RecoveredLog(msgspec.Struct, frozen=True):
     """What ``open`` found. The entries are consecutive, and begin right after ``snapshot`` or earlier."""
 
     state: HardState
-    snapshot: Mark
-    entries: list[Entry]
+    snapshot: LogPosition
+    entries: list[LogEntry]
     cut: str = ""
     """Describes the incompletely written data that was cut off the log's end. None of it was acknowledged."""
 
@@ -33,7 +33,7 @@ class LogStatistics(msgspec.Struct, frozen=True):
     """Whether a snapshot is due regardless of size, because stored data must be encoded differently."""
 
 
-class Log(Protocol):
+class StoreLog(Protocol):
     """A durable sequence of entries, one snapshot, and the hard state.
 
     A method that changes the log returns when the change would survive a power cut. If it raises ``LogFailed``, the
@@ -41,15 +41,15 @@ class Log(Protocol):
     overlap.
     """
 
-    async def open(self) -> Recovered: ...
+    async def open(self) -> RecoveredLog: ...
 
-    async def append(self, state: HardState, entries: list[Entry]) -> None:
+    async def append(self, state: HardState, entries: list[LogEntry]) -> None:
         """Writes ``state`` and ``entries`` at once.
 
         Existing entries at the same indices, and all after them, are replaced.
         """
 
-    async def save_snapshot(self, mark: Mark, chunks: Iterable[bytes]) -> None:
+    async def save_snapshot(self, position: LogPosition, chunks: Iterable[bytes]) -> None:
         """Replaces the snapshot. Until this returns, ``open`` finds the previous one.
 
         ``append`` may be called meanwhile: it waits for one chunk at most.
@@ -61,12 +61,12 @@ class Log(Protocol):
     async def truncate(self, through: int) -> None:
         """Removes the entries up to ``through``, which the snapshot covers."""
 
-    async def tidy(self) -> None:
+    async def checkpoint(self) -> None:
         """Does maintenance that would delay an append. Called when nothing waits."""
 
     @property
-    def untidy(self) -> bool:
-        """Whether ``tidy`` is due even if appends wait."""
+    def needs_checkpoint(self) -> bool:
+        """Whether ``checkpoint`` is due even if appends wait."""
 
     async def close(self) -> None:
         """Waits for calls that are running. Safe to call twice, and after a failure."""

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from orchestrator.raft.config import Config, Unsafe
+from orchestrator.raft.config import Membership, UnsafeMembershipChange
 from orchestrator.raft.core import Raft
 from orchestrator.store.protocol import MemberAdd, MemberPromote, MemberRemove, MemberReply
 
-PROMOTE_LAG = 1_000
+MAX_PROMOTE_LAG = 1_000
 """The most log entries that a learner may lack when promoted. With more, commits could stall if another voter fails."""
 
-Change = MemberAdd | MemberPromote | MemberRemove
+MembershipChange = MemberAdd | MemberPromote | MemberRemove
 
 
-def members(raft: Raft) -> list[MemberReply]:
+def list_members(raft: Raft) -> list[MemberReply]:
     config = raft.config
     return [
         MemberReply(
@@ -20,34 +20,41 @@ def members(raft: Raft) -> list[MemberReply]:
             config.addresses.get(member, ""),
             member in config.voters,
             member == raft.leader,
-            raft.protocol(member),
+            raft.member_protocol(member),
         )
         for member in sorted(config.members)
     ]
 
 
-def reconfigured(raft: Raft, change: Change) -> Config:
-    """The membership after ``change``. Raises ``Unsafe`` if the change is invalid, or not possible yet."""
+def apply_membership_change(raft: Raft, change: MembershipChange) -> Membership:
+    """The membership after ``change``. Raises ``UnsafeMembershipChange`` if the change is invalid, or not possible
+    yet."""
     config, member = raft.config, change.member
     match change:
         case MemberAdd(address=address):
             if member < 1 or member in config.members:
-                raise Unsafe(f"expected a number that no member has, found {member}")
+                raise UnsafeMembershipChange(f"expected a number that no member has, found {member}")
             addresses = {**config.addresses, member: address}
-            return Config(config.voters, (*config.learners, member), addresses)
+            return Membership(config.voters, (*config.learners, member), addresses)
         case MemberPromote():
             if member not in config.learners:
-                raise Unsafe(f"expected a learner, found {member}; learners are {list(config.learners)}")
-            behind = raft.behind(member)
-            if behind is None or behind > PROMOTE_LAG:
-                raise Unsafe(f"learner {member} lacks {behind} entries, {PROMOTE_LAG} may be missing: wait for it")
-            return Config((*config.voters, member), _without(config.learners, member), config.addresses)
+                raise UnsafeMembershipChange(
+                    f"expected a learner, found {member}; learners are {list(config.learners)}"
+                )
+            lag = raft.replication_lag(member)
+            if lag is None or lag > MAX_PROMOTE_LAG:
+                raise UnsafeMembershipChange(
+                    f"learner {member} lacks {lag} entries, {MAX_PROMOTE_LAG} may be missing: wait for it"
+                )
+            return Membership((*config.voters, member), _without_member(config.learners, member), config.addresses)
         case MemberRemove():
             if member not in config.members:
-                raise Unsafe(f"there is no member {member}, but {list(config.members)}")
+                raise UnsafeMembershipChange(f"there is no member {member}, but {list(config.members)}")
             addresses = {number: address for number, address in config.addresses.items() if number != member}
-            return Config(_without(config.voters, member), _without(config.learners, member), addresses)
+            return Membership(
+                _without_member(config.voters, member), _without_member(config.learners, member), addresses
+            )
 
 
-def _without(members: tuple[int, ...], member: int) -> tuple[int, ...]:
+def _without_member(members: tuple[int, ...], member: int) -> tuple[int, ...]:
     return tuple(other for other in members if other != member)

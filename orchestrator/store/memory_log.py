@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Iterable
 
-from orchestrator.raft.entry import Entry, HardState, Mark
-from orchestrator.store.log import LogStatistics, Recovered
+from orchestrator.raft.entry import HardState, LogEntry, LogPosition
+from orchestrator.store.log import LogStatistics, RecoveredLog
 
 
 class MemoryLog:
@@ -13,17 +13,17 @@ class MemoryLog:
 
     def __init__(self) -> None:
         self._state = HardState()
-        self._mark = Mark()
+        self._snapshot_position = LogPosition()
         self._chunks: list[bytes] = []
-        self._entries: list[Entry] = []
+        self._entries: list[LogEntry] = []
         self._bytes = 0
         self._appends = 0
 
-    async def open(self) -> Recovered:
+    async def open(self) -> RecoveredLog:
         self._appends = 0
-        return Recovered(self._state, self._mark, list(self._entries))
+        return RecoveredLog(self._state, self._snapshot_position, list(self._entries))
 
-    async def append(self, state: HardState, entries: list[Entry]) -> None:
+    async def append(self, state: HardState, entries: list[LogEntry]) -> None:
         self._state = state
         self._appends += 1
         if not entries:
@@ -33,24 +33,26 @@ class MemoryLog:
         self._entries.extend(entries)
         self._bytes += sum(len(entry.payload) for entry in entries)
 
-    async def save_snapshot(self, mark: Mark, chunks: Iterable[bytes]) -> None:
+    async def save_snapshot(self, position: LogPosition, chunks: Iterable[bytes]) -> None:
         self._chunks = list(chunks)
-        self._mark = mark
+        self._snapshot_position = position
 
     async def read_snapshot(self) -> AsyncIterator[bytes]:
         for chunk in list(self._chunks):
             yield chunk
 
     async def truncate(self, through: int) -> None:
-        kept = [entry for entry in self._entries if entry.index > through]
-        self._bytes -= sum(len(entry.payload) for entry in self._entries) - sum(len(entry.payload) for entry in kept)
-        self._entries = kept
+        remaining = [entry for entry in self._entries if entry.index > through]
+        self._bytes -= sum(len(entry.payload) for entry in self._entries) - sum(
+            len(entry.payload) for entry in remaining
+        )
+        self._entries = remaining
 
-    async def tidy(self) -> None:
+    async def checkpoint(self) -> None:
         return None
 
     @property
-    def untidy(self) -> bool:
+    def needs_checkpoint(self) -> bool:
         return False
 
     async def close(self) -> None:

@@ -18,8 +18,8 @@ from orchestrator.store.protocol import Value
 if TYPE_CHECKING:
     from typing import Protocol
 
-    class Record(Protocol):
-        """What this module reads of a ``history.Record``; importing that class would make an import circle."""
+    class RecordLike(Protocol):
+        """What this module reads of a ``history.ChangeRecord``; importing that class would make an import circle."""
 
         @property
         def revision(self) -> int: ...
@@ -42,7 +42,7 @@ Blocks of twice as many take a tenth less memory.
 """
 
 
-class Former(msgspec.Struct, frozen=True, array_like=True, gc=False):
+class ReplacedValue(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """A value that was replaced. A part that the next value shares is None, unless it is empty."""
 
     parts: tuple[bytes | None, ...]
@@ -53,7 +53,7 @@ class Former(msgspec.Struct, frozen=True, array_like=True, gc=False):
     lease: int
 
 
-class Row(msgspec.Struct, frozen=True, array_like=True, gc=False):
+class PackedRow(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """A record without its new value."""
 
     revision: int
@@ -61,21 +61,21 @@ class Row(msgspec.Struct, frozen=True, array_like=True, gc=False):
     deleted: bool
     key: str
     cause: bytes
-    former: Former | None
+    former: ReplacedValue | None
 
     @property
-    def whole(self) -> bool:
+    def is_self_contained(self) -> bool:
         """Whether the replaced value can be read without knowing the record's new value."""
         return self.deleted or (self.former is not None and None not in self.former.parts)
 
     @property
-    def lost_bytes(self) -> int:
+    def replaced_bytes(self) -> int:
         """The size of the replaced value's parts that the new value does not share."""
         return sum(len(part) for part in self.former.parts if part is not None) if self.former is not None else 0
 
 
-class Block(msgspec.Struct, frozen=True, gc=False):
-    """``BLOCK_RECORDS`` compressed rows, with the revision and time of the first one for searching."""
+class PackedBlock(msgspec.Struct, frozen=True, gc=False):
+    """A compressed block of ``BLOCK_RECORDS`` rows, with the revision and time of the first row for searching."""
 
     revision: int
     at: int
@@ -83,44 +83,44 @@ class Block(msgspec.Struct, frozen=True, gc=False):
 
 
 _encode = msgspec.msgpack.Encoder().encode
-_decode = msgspec.msgpack.Decoder(list[Row]).decode
+_decode = msgspec.msgpack.Decoder(list[PackedRow]).decode
 _compress = lz4.block.compress
 """LZ4 takes 0.1 µs a record, also for data that cannot be compressed. zlib takes 2.6 µs to save a fifth more."""
 _decompress = lz4.block.decompress
 
 
-def pack(records: Sequence[Record]) -> Block:
-    rows = _encode([row(record) for record in records])
-    return Block(records[0].revision, records[0].at, _compress(rows))
+def pack_block(records: Sequence[RecordLike]) -> PackedBlock:
+    rows = _encode([to_packed_row(record) for record in records])
+    return PackedBlock(records[0].revision, records[0].at, _compress(rows))
 
 
-def unpack(block: Block) -> list[Row]:
+def unpack_block(block: PackedBlock) -> list[PackedRow]:
     return _decode(_decompress(block.rows))
 
 
-def row(record: Record) -> Row:
+def to_packed_row(record: RecordLike) -> PackedRow:
     value, previous = record.value, record.previous
     former = None
     if previous is not None:
         parts: tuple[bytes | None, ...] = previous.parts
         if not record.deleted:
-            later = value.parts
+            new_parts = value.parts
             parts = tuple(
-                [None if part and i < len(later) and part is later[i] else part for i, part in enumerate(parts)]
+                [None if part and i < len(new_parts) and part is new_parts[i] else part for i, part in enumerate(parts)]
             )
-        former = Former(
+        former = ReplacedValue(
             parts, previous.mod_revision, previous.create_revision, previous.version, previous.fields, previous.lease
         )
-    return Row(record.revision, record.at, record.deleted, value.key, record.cause, former)
+    return PackedRow(record.revision, record.at, record.deleted, value.key, record.cause, former)
 
 
-def former_value(row: Row, value: Value | None) -> Value | None:
+def restore_replaced_value(row: PackedRow, value: Value | None) -> Value | None:
     """The value that the record of ``row`` replaced. ``value`` is the record's new value (None for a delete)."""
     former = row.former
     if former is None:
         return None
-    later = value.parts if value is not None else ()
-    parts = tuple([later[i] if part is None else part for i, part in enumerate(former.parts)])
+    new_parts = value.parts if value is not None else ()
+    parts = tuple([new_parts[i] if part is None else part for i, part in enumerate(former.parts)])
     return Value(
         row.key, parts, former.mod_revision, former.create_revision, former.version, former.fields, former.lease
     )

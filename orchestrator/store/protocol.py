@@ -65,7 +65,7 @@ class Change(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """Why the write happened: MessagePack of ``[actor, key, parent revision]``, stored with the revision."""
 
 
-class Outcome(IntEnum):
+class ChangeOutcome(IntEnum):
     DONE = 0
     CONFLICT = 1
     """``expect`` did not hold; ``revision`` is the key's mod revision (0: no such key)."""
@@ -77,10 +77,10 @@ class Outcome(IntEnum):
     """The put names a lease that does not exist: it expired or was revoked."""
 
 
-class Result(msgspec.Struct, frozen=True, array_like=True, gc=False):
+class ChangeResult(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """The outcome of one change. ``revision`` is its own, or if it was refused, the key's current mod revision."""
 
-    outcome: Outcome
+    outcome: ChangeOutcome
     revision: int
     previous: Value | None = None
     """After a successful delete: the last value."""
@@ -88,7 +88,7 @@ class Result(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 class BatchReply(msgspec.Struct, frozen=True, array_like=True):
     revision: int
-    results: list[Result]
+    results: list[ChangeResult]
 
 
 class Batch(Ask[BatchReply], wire_name="orchestrator.store.protocol.Batch"):
@@ -99,7 +99,7 @@ class Batch(Ask[BatchReply], wire_name="orchestrator.store.protocol.Batch"):
     """A proposal that is retried with the same id is applied once. Empty: not retried."""
 
 
-class Target(IntEnum):
+class CompareTarget(IntEnum):
     MOD_REVISION = 0
     CREATE_REVISION = 1
     VERSION = 2
@@ -109,7 +109,7 @@ class Target(IntEnum):
     """The store's current revision; ``key`` is ignored. Not every backend supports it."""
 
 
-class Relation(IntEnum):
+class CompareRelation(IntEnum):
     EQUAL = 0
     GREATER = 1
     LESS = 2
@@ -123,15 +123,15 @@ class Compare(msgspec.Struct, frozen=True, array_like=True):
     """
 
     key: str
-    target: Target
-    relation: Relation
+    target: CompareTarget
+    relation: CompareRelation
     operand: int | bytes
 
 
 class TxnReply(msgspec.Struct, frozen=True, array_like=True):
     succeeded: bool
     revision: int
-    results: list[Result]
+    results: list[ChangeResult]
 
 
 class Txn(Ask[TxnReply], wire_name="orchestrator.store.protocol.Txn"):
@@ -151,10 +151,10 @@ class RangeReply(msgspec.Struct, frozen=True, array_like=True):
     count: int = 0
     """All keys in the range at that revision, regardless of ``limit``; filtered ones do not count."""
     stamp: tuple[int, int] | None = None
-    """The result of ``stamp_of`` for the range, if the request set ``Range.stamp_only``."""
+    """The result of ``fingerprint_values`` for the range, if the request set ``Range.stamp_only``."""
 
 
-def stamp_of(values: Sequence[Value]) -> tuple[int, int]:
+def fingerprint_values(values: Sequence[Value]) -> tuple[int, int]:
     """A fingerprint of a range: the number of its values and their highest mod revision.
 
     Equal stamps mean equal values: a put raises the revision, and deletes alone lower the number.
@@ -188,7 +188,7 @@ class Range(Ask[RangeReply], wire_name="orchestrator.store.protocol.Range"):
     before: str = ""
     """Only keys that sort before this one; empty: to the end of the prefix."""
     stamp_only: bool = False
-    """Whether to reply with only a fingerprint of the values (``stamp_of``) instead of the values."""
+    """Whether to reply with only a fingerprint of the values (``fingerprint_values``) instead of the values."""
     counted: bool = True
     """If False, ``RangeReply.count`` may be 0. At an old revision, that saves a pass over all later changes."""
 
@@ -266,10 +266,10 @@ class Changes(Shared, dict=True, wire_name="orchestrator.store.protocol.Changes"
 
     @classmethod
     def of(cls, watch: int, tag: str, revision: int, events: list[Event]) -> Changes:
-        return cls(watch, tag, revision, encoded_events(events))
+        return cls(watch, tag, revision, encode_events(events))
 
 
-def encoded_events(events: list[Event]) -> memoryview:
+def encode_events(events: list[Event]) -> memoryview:
     """The events in the form of ``Changes.encoded``."""
     return memoryview(_encode_events(events))
 
@@ -347,7 +347,7 @@ class LeaseList(Ask[list[int]], wire_name="orchestrator.store.protocol.LeaseList
 class SetQuota(Ask[None], wire_name="orchestrator.store.protocol.SetQuota"):
     """Sets the maximum size of keys and their history in bytes (0: no limit).
 
-    At the limit puts fail with ``Outcome.NO_SPACE``. Deletes and compaction are accepted, and make room.
+    At the limit puts fail with ``ChangeOutcome.NO_SPACE``. Deletes and compaction are accepted, and make room.
     """
 
     quota_bytes: int
@@ -410,7 +410,7 @@ class SaveSnapshot(Ask[SnapshotReply], wire_name="orchestrator.store.protocol.Sa
     path: str
 
 
-class Step(msgspec.Struct, frozen=True, array_like=True):
+class CauseStep(msgspec.Struct, frozen=True, array_like=True):
     """One write in a chain of causes: ``actor`` wrote ``key`` at ``revision``. ``parent`` 0: the chain began here."""
 
     revision: int
@@ -420,20 +420,20 @@ class Step(msgspec.Struct, frozen=True, array_like=True):
     deleted: bool = False
 
 
-class Causes(Ask[list[Step]], wire_name="orchestrator.store.protocol.Causes"):
+class GetCauses(Ask[list[CauseStep]], wire_name="orchestrator.store.protocol.Causes"):
     """The write at ``revision``, its cause and so on, back to the first write or the end of the history."""
 
     revision: int
 
 
-class Changed(Ask[list[tuple[int, Parts]]], wire_name="orchestrator.store.protocol.Changed"):
+class GetRecentValues(Ask[list[tuple[int, Parts]]], wire_name="orchestrator.store.protocol.Changed"):
     """The newest ``limit`` values of ``key`` in the history, oldest first."""
 
     key: str
     limit: int = 10
 
 
-class Committed(msgspec.Struct, frozen=True, array_like=True, gc=False):
+class CommittedChange(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """One committed change. ``at``: Unix milliseconds; ``cause`` as in ``Change``; ``value`` as in ``Event``."""
 
     revision: int
@@ -443,7 +443,7 @@ class Committed(msgspec.Struct, frozen=True, array_like=True, gc=False):
     value: Value
 
 
-class Versions(Ask[list[Committed]], wire_name="orchestrator.store.protocol.Versions"):
+class GetKeyChanges(Ask[list[CommittedChange]], wire_name="orchestrator.store.protocol.Versions"):
     """The last ``limit`` changes of ``key`` before the revision ``before`` (0: all), the newest first.
 
     The last one may lack time and cause: it is older than the kept history, but was still the current value.
@@ -454,7 +454,7 @@ class Versions(Ask[list[Committed]], wire_name="orchestrator.store.protocol.Vers
     limit: int = 100
 
 
-class Until(Ask[list[Committed]], wire_name="orchestrator.store.protocol.Until"):
+class GetChangesUntil(Ask[list[CommittedChange]], wire_name="orchestrator.store.protocol.Until"):
     """Reads the last changes of all keys up to ``revision``, newest first: a few hundred at most, if still kept.
 
     Only changes after the revision ``after`` are included. A transaction is never split.
@@ -464,16 +464,16 @@ class Until(Ask[list[Committed]], wire_name="orchestrator.store.protocol.Until")
     after: int = 0
 
 
-class SinceReply(msgspec.Struct, frozen=True, array_like=True):
+class ChangesSinceReply(msgspec.Struct, frozen=True, array_like=True):
     revision: int
     """The store's current revision."""
     through: int
     """All changes up to this revision are included."""
     encoded: bytes
-    """MessagePack of the list of ``Committed``."""
+    """MessagePack of the list of ``CommittedChange``."""
 
 
-class Since(Ask[SinceReply], wire_name="orchestrator.store.protocol.Since"):
+class GetChangesSince(Ask[ChangesSinceReply], wire_name="orchestrator.store.protocol.Since"):
     """The first changes after ``revision``, some hundred at most. Raises ``Refused`` as ``Watch`` does.
 
     The reply has no changes while fewer than ``least`` revisions follow ``revision``.
@@ -512,12 +512,21 @@ WatchFrame = Changes | WatchEnded
 """The messages that the subscriber of a watch receives."""
 WatchControl = WatchCredit | Unwatch
 """The messages with which a subscriber continues or ends its watch."""
-HistoryRead = Get | Range | Versions | Until
+HistoryRead = Get | Range | GetKeyChanges | GetChangesUntil
 """The reads that the recorder of the history answers as well as the store."""
 LeaseOperation = LeaseGrant | LeaseKeepAlive | LeaseRevoke | LeaseStatus | LeaseList
 MaintenanceRequest = Compact | SetQuota | SaveSnapshot | StoreStatus
 StoreRequest = (
-    Batch | Txn | HistoryRead | Since | Causes | Changed | Watch | WatchControl | LeaseOperation | MaintenanceRequest
+    Batch
+    | Txn
+    | HistoryRead
+    | GetChangesSince
+    | GetCauses
+    | GetRecentValues
+    | Watch
+    | WatchControl
+    | LeaseOperation
+    | MaintenanceRequest
 )
 """The requests that every store accepts."""
 MembershipRequest = MemberList | MemberAdd | MemberPromote | MemberRemove | MoveLeader

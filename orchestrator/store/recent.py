@@ -4,27 +4,27 @@ from __future__ import annotations
 
 from itertools import islice, takewhile
 
-from orchestrator.store.history import Record
-from orchestrator.store.machine import Machine
-from orchestrator.store.protocol import Committed, Until, Versions
+from orchestrator.store.history import ChangeRecord
+from orchestrator.store.machine import StateMachine
+from orchestrator.store.protocol import CommittedChange, GetChangesUntil, GetKeyChanges
 
 MAX_REVISIONS = 128
-"""The maximum number of revisions in one answer to ``Until``.
+"""The maximum number of revisions in one reply to ``GetChangesUntil``.
 
-The store does nothing else while it builds the answer.
+The store does nothing else while it builds the reply.
 """
 
 
-def recent(machine: Machine, query: Versions | Until) -> list[Committed]:
+def read_recent_changes(machine: StateMachine, query: GetKeyChanges | GetChangesUntil) -> list[CommittedChange]:
     history = machine.history
-    if isinstance(query, Versions):
-        changes = history.changes(query.key, machine.live.get(query.key))
-        earlier = (one for one in changes if not query.before or one.revision < query.before)
-        return list(map(_committed, islice(earlier, query.limit)))
+    if isinstance(query, GetKeyChanges):
+        changes = history.iter_key_changes(query.key, machine.live.get(query.key))
+        earlier = (record for record in changes if not query.before or record.revision < query.before)
+        return list(map(_to_committed_change, islice(earlier, query.limit)))
     last = min(query.revision, machine.revision)
-    following = history.following(max(last - MAX_REVISIONS, query.after, history.compacted))
-    return list(map(_committed, takewhile(lambda one: one.revision <= last, following)))[::-1]
+    following = history.iter_after(max(last - MAX_REVISIONS, query.after, history.compacted))
+    return list(map(_to_committed_change, takewhile(lambda record: record.revision <= last, following)))[::-1]
 
 
-def _committed(record: Record) -> Committed:
-    return Committed(record.revision, record.at, record.deleted, record.cause, record.value)
+def _to_committed_change(record: ChangeRecord) -> CommittedChange:
+    return CommittedChange(record.revision, record.at, record.deleted, record.cause, record.value)

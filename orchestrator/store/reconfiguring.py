@@ -6,53 +6,58 @@ from collections.abc import Callable
 
 from actors import Refused
 from actors.clock import Clock
-from orchestrator.raft.config import Unsafe
+from orchestrator.raft.config import UnsafeMembershipChange
 from orchestrator.raft.core import NotLeader, Raft
-from orchestrator.store.member import Lost
-from orchestrator.store.membership import Change, reconfigured
-from orchestrator.store.replies import LOST
+from orchestrator.store.member import ProposalFailure
+from orchestrator.store.membership import MembershipChange, apply_membership_change
+from orchestrator.store.replies import FAILURE_MESSAGES
 
-MEMBER_SECONDS = 10.0
+CHANGE_TIMEOUT_SECONDS = 10.0
 """How long a change of the members may take to be committed."""
-LOOK_SECONDS = 0.02
+POLL_SECONDS = 0.02
 
 
-class Reconfiguring:
-    """``wake`` makes the store process the Raft core's output. Every method may raise ``Refused``."""
+class MembershipChanger:
+    """Changes the members or the leader of the group, and waits for the result.
+
+    ``wake`` makes the store process the Raft core's output. Every method may raise ``Refused``.
+    """
 
     def __init__(self, raft: Raft, clock: Clock, wake: Callable[[], None]) -> None:
         self._raft = raft
         self._clock = clock
         self._wake = wake
 
-    async def change(self, change: Change) -> None:
+    async def change_membership(self, change: MembershipChange) -> None:
         raft = self._raft
         try:
-            index = raft.reconfigure(reconfigured(raft, change))
+            index = raft.reconfigure(apply_membership_change(raft, change))
         except NotLeader as error:
             raise Refused("not leader", str(error)) from error
-        except Unsafe as error:
+        except UnsafeMembershipChange as error:
             raise Refused("unsafe", str(error)) from error
         term = raft.term
         self._wake()
-        await self._until(lambda: raft.log.commit >= index or raft.term != term)
+        await self._wait_until(lambda: raft.log.commit >= index or raft.term != term)
         if raft.log.commit < index:
-            raise Refused(Lost.UNKNOWN.value, LOST[Lost.UNKNOWN])
+            raise Refused(ProposalFailure.UNKNOWN.value, FAILURE_MESSAGES[ProposalFailure.UNKNOWN])
 
     async def move_leader(self, member: int) -> None:
         raft = self._raft
         if member not in raft.config.voters:
             raise Refused("unsafe", f"expected a voter of {list(raft.config.voters)}, found {member}")
         try:
-            raft.transfer(member)
+            raft.transfer_leadership(member)
         except NotLeader as error:
             raise Refused("not leader", str(error)) from error
         self._wake()
-        await self._until(lambda: raft.leader == member)
+        await self._wait_until(lambda: raft.leader == member)
 
-    async def _until(self, holds: Callable[[], bool]) -> None:
-        deadline = self._clock.monotonic() + MEMBER_SECONDS
-        while not holds():
+    async def _wait_until(self, condition: Callable[[], bool]) -> None:
+        deadline = self._clock.monotonic() + CHANGE_TIMEOUT_SECONDS
+        while not condition():
             if self._clock.monotonic() > deadline:
-                raise Refused("unavailable", f"not done after {MEMBER_SECONDS} s: is a majority of the members there?")
-            await self._clock.sleep(LOOK_SECONDS)
+                raise Refused(
+                    "unavailable", f"not done after {CHANGE_TIMEOUT_SECONDS} s: is a majority of the members there?"
+                )
+            await self._clock.sleep(POLL_SECONDS)

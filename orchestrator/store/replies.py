@@ -7,39 +7,39 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from actors import Refused
-from orchestrator.store.machine import Applied, Denied
-from orchestrator.store.member import Lost
+from orchestrator.store.machine import ApplyResult, CommandDenied
+from orchestrator.store.member import ProposalFailure
 from orchestrator.store.protocol import LeaseReply
 
-LOST = {
-    Lost.UNKNOWN: "the leader of the store was lost over it: it may or may not have happened",
-    Lost.UNAVAILABLE: "no leader of the store can be reached, and it has not happened: try again",
+FAILURE_MESSAGES = {
+    ProposalFailure.UNKNOWN: "the leader of the store was lost over it: it may or may not have happened",
+    ProposalFailure.UNAVAILABLE: "no leader of the store can be reached, and it has not happened: try again",
 }
 
 T = TypeVar("T")
 
 
-def into(future: asyncio.Future[T]) -> Callable[[T], None]:
+def future_callback(future: asyncio.Future[T]) -> Callable[[T], None]:
     """A callback that sets the result of ``future``, unless the caller has gone."""
 
-    def answer(result: T) -> None:
+    def set_result(result: T) -> None:
         if not future.done():
             future.set_result(result)
 
-    return answer
+    return set_result
 
 
-async def applied(future: asyncio.Future[Applied | Lost]) -> Any:
+async def await_proposal_reply(future: asyncio.Future[ApplyResult | ProposalFailure]) -> Any:
     """The reply to a proposal. Raises ``Refused``."""
-    found = await future
-    if isinstance(found, Lost):
-        raise Refused(found.value, LOST[found])
-    if isinstance(found.reply, Denied):
-        raise Refused(found.reply.code, found.reply.message)
-    return found.reply
+    result = await future
+    if isinstance(result, ProposalFailure):
+        raise Refused(result.value, FAILURE_MESSAGES[result])
+    if isinstance(result.reply, CommandDenied):
+        raise Refused(result.reply.code, result.reply.message)
+    return result.reply
 
 
-async def kept_alive(number: int, future: asyncio.Future[int | None]) -> LeaseReply:
+async def await_keep_alive_reply(lease_id: int, future: asyncio.Future[int | None]) -> LeaseReply:
     """The reply to a lease renewal. Raises ``Refused``.
 
     The result of ``future`` is in milliseconds; 0: no such lease; None: no leader.
@@ -48,5 +48,5 @@ async def kept_alive(number: int, future: asyncio.Future[int | None]) -> LeaseRe
     if ttl is None:
         raise Refused("unavailable", "no leader of the store can be reached: try again")
     if ttl == 0:
-        raise Refused("lease", f"there is no lease {number}: it expired or was revoked")
-    return LeaseReply(number, ttl / 1000)
+        raise Refused("lease", f"there is no lease {lease_id}: it expired or was revoked")
+    return LeaseReply(lease_id, ttl / 1000)

@@ -4,20 +4,20 @@ from __future__ import annotations
 
 from orchestrator.store.protocol import BatchReply, TxnReply
 
-MAX_REMEMBERED = 4096
+MAX_CACHED_REPLIES = 4096
 """The most replies that are kept for retries; the oldest is forgotten first. Clients retry within seconds."""
 
 
-def forgotten(since: int, index: int) -> bool:
+def may_be_forgotten(since: int, index: int) -> bool:
     """Whether a retried proposal might be applied a second time if it is appended at ``index``.
 
-    No log entry up to ``since`` contains the proposal. If more than ``MAX_REMEMBERED`` entries follow, the reply to an
-    earlier attempt may have been stored and forgotten again.
+    No log entry up to ``since`` contains the proposal. If more than ``MAX_CACHED_REPLIES`` entries follow, the reply to
+    an earlier attempt may have been stored and forgotten again.
     """
-    return index - since > MAX_REMEMBERED
+    return index - since > MAX_CACHED_REPLIES
 
 
-class Requests:
+class ReplyCache:
     def __init__(self) -> None:
         self._replies: dict[str, BatchReply | TxnReply] = {}
 
@@ -27,7 +27,7 @@ class Requests:
     def remember(self, request_id: str, reply: BatchReply | TxnReply) -> None:
         if not request_id:
             return
-        if len(self._replies) >= MAX_REMEMBERED:
+        if len(self._replies) >= MAX_CACHED_REPLIES:
             del self._replies[next(iter(self._replies))]
         self._replies[request_id] = reply
 

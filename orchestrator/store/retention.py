@@ -35,33 +35,33 @@ class Retention(msgspec.Struct, frozen=True):
 DEFAULT_RETENTION = Retention()
 
 
-class Forgetting:
+class CompactionPlanner:
     """Chooses the part of a ``History`` to remove. The leader asks it, and proposes a compaction to all members."""
 
     def __init__(self, retention: Retention) -> None:
         self._retention = retention
         # The revision up to which records may be removed, as of the last check.
         self._target = 0
-        self._looked_at = 0
+        self._last_check_time = 0
 
-    def look(self, history: History, now: int) -> None:
+    def update_target(self, history: History, now: int) -> None:
         """Checks for old records. To be called every ``check_seconds``. ``now``: Unix milliseconds."""
-        due = now - self._looked_at >= COMPACT_MAX_SECONDS * 1000
+        due = now - self._last_check_time >= COMPACT_MAX_SECONDS * 1000
         if not due and len(history) < COMPACT_REVISIONS:
             return
         by_age = history.revision_before(now - round(self._retention.seconds * 1000))
-        revision = max(by_age, history.revision_back(self._retention.records))
+        revision = max(by_age, history.revision_keeping_last(self._retention.records))
         if revision - history.compacted >= (1 if due else COMPACT_REVISIONS):
-            self._looked_at = now
+            self._last_check_time = now
             self._target = revision
 
-    def step(self, history: History) -> int:
+    def next_compaction_revision(self, history: History) -> int:
         """The revision at which to compact now, 0 for none. Call it again when that is done."""
         extra = len(history) - self._retention.records
         target = self._target
         if extra >= STEP_RECORDS:
-            target = max(target, history.revision_back(self._retention.records))
+            target = max(target, history.revision_keeping_last(self._retention.records))
         if target <= history.compacted:
             return 0
         records = max(STEP_RECORDS, extra // CATCH_UP_STEPS)
-        return min(target, history.revision_back(max(0, len(history) - records)))
+        return min(target, history.revision_keeping_last(max(0, len(history) - records)))

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import sqlite3
 
-from orchestrator.store.batch import Damaged
+from orchestrator.store.batch import BatchDamaged
 from orchestrator.store.errors import ForeignLog, LogCorrupt, LogFailed, UnknownFormat
-from orchestrator.store.upgrade import Query, upgrade
+from orchestrator.store.upgrade import Query, upgrade_format
 
 APPLICATION_ID = 0x506F6469
 """``Podi``: SQLite stores this number in the file to identify the application."""
 FORMAT = 3
-"""The current format. ``upgrade`` describes the older ones. 0: a new file."""
+"""The current format. ``upgrade_format`` describes the older ones. 0: a new file."""
 
 TABLES = (
     "CREATE TABLE IF NOT EXISTS batches (id INTEGER PRIMARY KEY, last INTEGER NOT NULL, data BLOB NOT NULL)",
@@ -23,58 +23,58 @@ TABLES = (
 )
 
 
-async def prepare(path: str, query: Query, *, keep: bool) -> int:
+async def prepare_database(path: str, query: Query, *, read_only: bool) -> int:
     """Checks that the file is a log or new, makes writes durable, and upgrades the file to the current format.
 
-    Returns the format that it had. With ``keep`` the file stays unchanged: the upgrade is not committed, and is rolled
-    back when the connection closes.
+    Returns the format that it had. With ``read_only`` the file stays unchanged: the upgrade is not committed, and is
+    rolled back when the connection closes.
     """
     application = int((await query("PRAGMA application_id"))[0][0])
     tables = int((await query("SELECT count(*) FROM sqlite_master"))[0][0])
     if application != APPLICATION_ID and (application or tables):
         raise ForeignLog(path, f"an SQLite file of another application, {application:#x}, {tables} tables")
-    found = int((await query("PRAGMA user_version"))[0][0])
-    if found > FORMAT:
-        raise UnknownFormat(path, found, FORMAT)
+    file_format = int((await query("PRAGMA user_version"))[0][0])
+    if file_format > FORMAT:
+        raise UnknownFormat(path, file_format, FORMAT)
     # In WAL mode EXTRA is the same as FULL. But the file is created with a rollback journal, whose removal only EXTRA
     # syncs: a power cut could bring that journal back, and SQLite would roll the file back to nothing.
-    await _set(path, query, "synchronous", "EXTRA", "3")
-    await _set(path, query, "journal_mode", "WAL", "wal")
+    await _set_pragma(path, query, "synchronous", "EXTRA", "3")
+    await _set_pragma(path, query, "journal_mode", "WAL", "wal")
     await query("PRAGMA wal_autocheckpoint = 0")
     # Otherwise each removed row is overwritten with zeros (Debian's default).
     await query("PRAGMA secure_delete = FAST")
-    if application != APPLICATION_ID or found != FORMAT:
-        await _bring_up(path, query, found)
-        if not keep:
+    if application != APPLICATION_ID or file_format != FORMAT:
+        await _upgrade_schema(path, query, file_format)
+        if not read_only:
             await query("COMMIT")
-    return found
+    return file_format
 
 
-async def _bring_up(path: str, query: Query, found: int) -> None:
+async def _upgrade_schema(path: str, query: Query, file_format: int) -> None:
     """Upgrades in one transaction: after a power cut the file has either the old format or the new one."""
     await query("BEGIN IMMEDIATE")
     await query(f"PRAGMA application_id = {APPLICATION_ID}")
     for table in TABLES:
         await query(table)
     try:
-        await upgrade(found, query)
-    except Damaged as error:
-        raise LogCorrupt(path, error.where, error.expected, error.found) from error
+        await upgrade_format(file_format, query)
+    except BatchDamaged as error:
+        raise LogCorrupt(path, error.where, error.expected, error.actual) from error
     await query(f"PRAGMA user_version = {FORMAT}")
 
 
-async def _set(path: str, query: Query, name: str, value: str, expected: str) -> None:
+async def _set_pragma(path: str, query: Query, name: str, value: str, expected: str) -> None:
     await query(f"PRAGMA {name} = {value}")
-    found = str((await query(f"PRAGMA {name}"))[0][0])
-    if found != expected:
-        raise LogFailed(path, f"PRAGMA {name} = {value}", f"it reads back as {found}")
+    actual = str((await query(f"PRAGMA {name}"))[0][0])
+    if actual != expected:
+        raise LogFailed(path, f"PRAGMA {name} = {value}", f"it reads back as {actual}")
 
 
-COMPLAINTS = (sqlite3.Error, UnicodeDecodeError)
+DRIVER_ERRORS = (sqlite3.Error, UnicodeDecodeError)
 """The driver's exceptions. SQLite quotes content of a damaged file, which the driver fails to decode as UTF-8."""
 
 
-def translate(path: str, operation: str, error: Exception) -> ForeignLog | LogCorrupt | LogFailed:
+def to_log_error(path: str, operation: str, error: Exception) -> ForeignLog | LogCorrupt | LogFailed:
     """Converts an exception of the driver to a ``LogError``."""
     text = error.object.decode(errors="replace") if isinstance(error, UnicodeDecodeError) else str(error)
     if "not a database" in text:

@@ -1,9 +1,9 @@
 """Encryption at rest: a log that encrypts entries with keys of chosen prefixes before they reach the disk.
 
 A log entry or a chunk of a snapshot is encrypted as a whole with AES-256-GCM if one of the prefixes occurs in it. Its
-position in the log is authenticated too, so that no two can be exchanged. Encrypted bytes begin with ``MARKER``, the
-first four bytes of the encryption key's SHA-256 and the nonce. Data that is unencrypted or encrypted with an older key
-can still be read. It triggers a snapshot, which encrypts it with the current key.
+position in the log is authenticated too, so that no two can be exchanged. Encrypted bytes begin with
+``ENCRYPTED_MARKER``, the first four bytes of the encryption key's SHA-256 and the nonce. Data that is unencrypted or
+encrypted with an older key can still be read. It triggers a snapshot, which encrypts it with the current key.
 """
 
 from __future__ import annotations
@@ -18,16 +18,16 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.raft.entry import Entry, HardState, Mark
+from orchestrator.raft.entry import HardState, LogEntry, LogPosition
 from orchestrator.store.errors import LogCorrupt, LogError
-from orchestrator.store.log import Log, LogStatistics, Recovered
+from orchestrator.store.log import LogStatistics, RecoveredLog, StoreLog
 
-MARKER = b"\xc1\xc5"
+ENCRYPTED_MARKER = b"\xc1\xc5"
 """Neither MessagePack nor a membership entry begins with these bytes."""
 KEY_BYTES = 32
 NONCE_BYTES = 12
 NAME_BYTES = 4
-SECRETS = ("core/secrets/",)
+SECRET_PREFIXES = ("core/secrets/",)
 """The prefixes that are encrypted by default once there is a key."""
 
 
@@ -54,32 +54,32 @@ class Keyring:
 
     def __init__(self, keys: list[bytes]) -> None:
         self._keys = {sha256(key).digest()[:NAME_BYTES]: key for key in keys}
-        self.first = next(iter(self._keys), None)
+        self.primary_name = next(iter(self._keys), None)
         self._ciphers: dict[bytes, Any] = {}
 
     @property
     def names(self) -> list[str]:
         return [name.hex() for name in self._keys]
 
-    def seal(self, data: bytes, place: bytes, nonce: bytes) -> bytes:
-        assert self.first is not None, "there is a key"
-        sealed: bytes = self._cipher(self.first).encrypt(nonce, data, place)
-        return MARKER + self.first + nonce + sealed
+    def encrypt(self, data: bytes, associated_data: bytes, nonce: bytes) -> bytes:
+        assert self.primary_name is not None, "there is a key"
+        ciphertext: bytes = self._get_cipher(self.primary_name).encrypt(nonce, data, associated_data)
+        return ENCRYPTED_MARKER + self.primary_name + nonce + ciphertext
 
-    def open(self, sealed: bytes, place: bytes, where: str) -> bytes:
-        """Raises ``KeyMissing``, ``LogCorrupt``."""
-        name, rest = sealed[2 : 2 + NAME_BYTES], sealed[2 + NAME_BYTES :]
+    def decrypt(self, encrypted: bytes, associated_data: bytes, where: str) -> bytes:
+        """Decrypts data with the key that its header names. Raises ``KeyMissing`` or ``LogCorrupt``."""
+        name, rest = encrypted[2 : 2 + NAME_BYTES], encrypted[2 + NAME_BYTES :]
         if name not in self._keys:
             raise KeyMissing(where, name, self.names)
         from cryptography.exceptions import InvalidTag
 
         try:
-            opened: bytes = self._cipher(name).decrypt(rest[:NONCE_BYTES], rest[NONCE_BYTES:], place)
+            plaintext: bytes = self._get_cipher(name).decrypt(rest[:NONCE_BYTES], rest[NONCE_BYTES:], associated_data)
         except (InvalidTag, ValueError) as error:
-            raise LogCorrupt("the log", where, f"what was sealed with key {name.hex()}", "something else") from error
-        return opened
+            raise LogCorrupt("the log", where, f"what was encrypted with key {name.hex()}", "something else") from error
+        return plaintext
 
-    def _cipher(self, name: bytes) -> Any:
+    def _get_cipher(self, name: bytes) -> Any:
         cipher = self._ciphers.get(name)
         if cipher is None:
             from cryptography.hazmat.primitives.ciphers.aead import AESGCM
@@ -91,13 +91,13 @@ class Keyring:
 def load_keys(path: Path) -> Keyring:
     """Reads a key file. If there is none, creates it with a new key. Raises ``KeysUnusable``, ``OSError``."""
     if not path.exists():
-        rotate(path)
+        rotate_keys(path)
     keys = []
     for line in path.read_text().split():
         try:
             key = b64decode(line, validate=True)
         except ValueError:
-            raise KeysUnusable(str(path), f"a line of {len(line)} letters that is no base64") from None
+            raise KeysUnusable(str(path), f"a line of {len(line)} characters that is no base64") from None
         if len(key) != KEY_BYTES:
             raise KeysUnusable(str(path), f"a key of {len(key)} bytes")
         keys.append(key)
@@ -106,7 +106,7 @@ def load_keys(path: Path) -> Keyring:
     return Keyring(keys)
 
 
-def rotate(path: Path) -> str:
+def rotate_keys(path: Path) -> str:
     """Adds a new key before the others and returns its name. Stores encrypt with it from their next start on."""
     before = path.read_text() if path.exists() else ""
     key = os.urandom(KEY_BYTES)
@@ -121,108 +121,117 @@ def rotate(path: Path) -> str:
     return sha256(key).digest()[:NAME_BYTES].hex()
 
 
-class SealedLog:
-    """A ``Log`` on top of another. Without keys it encrypts nothing, and raises ``KeyMissing`` for encrypted data."""
+class EncryptedLog:
+    """A ``StoreLog`` on top of another. Without keys it encrypts nothing, and raises ``KeyMissing`` for encrypted
+    data."""
 
     def __init__(
         self,
-        log: Log,
+        log: StoreLog,
         keys: Keyring | None = None,
-        prefixes: tuple[str, ...] = SECRETS,
+        prefixes: tuple[str, ...] = SECRET_PREFIXES,
         *,
         random_bytes: Callable[[int], bytes] = os.urandom,
     ) -> None:
         self._log = log
         self._keys = keys or Keyring([])
-        self._prefixes = tuple(prefix.encode() for prefix in prefixes) if self._keys.first else ()
+        self._prefixes = tuple(prefix.encode() for prefix in prefixes) if self._keys.primary_name else ()
         self._random_bytes = random_bytes
-        self._mark = Mark()
+        self._snapshot_position = LogPosition()
         # Whether some data is not encrypted although it should be, or not with the first key.
-        self._old_entries = False
-        self._old_chunks = False
+        self._has_outdated_entries = False
+        self._has_outdated_chunks = False
 
-    async def open(self) -> Recovered:
-        found = await self._log.open()
-        self._mark = found.snapshot
-        self._old_entries = self._old_chunks = False
+    async def open(self) -> RecoveredLog:
+        recovered = await self._log.open()
+        self._snapshot_position = recovered.snapshot
+        self._has_outdated_entries = self._has_outdated_chunks = False
         try:
-            entries = [self._entry(entry) for entry in found.entries]
+            entries = [self._decrypt_entry(entry) for entry in recovered.entries]
         except BaseException:
             await self._log.close()
             raise
-        return msgspec.structs.replace(found, entries=entries)
+        return msgspec.structs.replace(recovered, entries=entries)
 
-    async def append(self, state: HardState, entries: list[Entry]) -> None:
+    async def append(self, state: HardState, entries: list[LogEntry]) -> None:
         if self._prefixes:
             entries = [
-                Entry(entry.index, entry.term, self._seal(entry.payload, _entry_place(entry)))
-                if self._wanted(entry.payload)
+                LogEntry(entry.index, entry.term, self._encrypt_data(entry.payload, _entry_associated_data(entry)))
+                if self._needs_encryption(entry.payload)
                 else entry
                 for entry in entries
             ]
         await self._log.append(state, entries)
 
-    async def save_snapshot(self, mark: Mark, chunks: Iterable[bytes]) -> None:
-        await self._log.save_snapshot(mark, self._sealed_chunks(mark, chunks))
-        self._mark = mark
-        self._old_chunks = False
+    async def save_snapshot(self, position: LogPosition, chunks: Iterable[bytes]) -> None:
+        await self._log.save_snapshot(position, self._encrypt_chunks(position, chunks))
+        self._snapshot_position = position
+        self._has_outdated_chunks = False
 
     async def read_snapshot(self) -> AsyncIterator[bytes]:
         number = 0
         async for chunk in self._log.read_snapshot():
             number += 1
-            if chunk.startswith(MARKER):
-                self._old_chunks = self._old_chunks or not self._current(chunk)
-                yield self._keys.open(chunk, _chunk_place(self._mark, number), f"chunk {number} of the snapshot")
+            if chunk.startswith(ENCRYPTED_MARKER):
+                self._has_outdated_chunks = self._has_outdated_chunks or not self._uses_current_key(chunk)
+                yield self._keys.decrypt(
+                    chunk, _chunk_associated_data(self._snapshot_position, number), f"chunk {number} of the snapshot"
+                )
             else:
-                self._old_chunks = self._old_chunks or self._wanted(chunk)
+                self._has_outdated_chunks = self._has_outdated_chunks or self._needs_encryption(chunk)
                 yield chunk
 
     async def truncate(self, through: int) -> None:
         await self._log.truncate(through)
-        self._old_entries = False
+        self._has_outdated_entries = False
 
-    async def tidy(self) -> None:
-        await self._log.tidy()
+    async def checkpoint(self) -> None:
+        await self._log.checkpoint()
 
     @property
-    def untidy(self) -> bool:
-        return self._log.untidy
+    def needs_checkpoint(self) -> bool:
+        return self._log.needs_checkpoint
 
     async def close(self) -> None:
         await self._log.close()
 
     def statistics(self) -> LogStatistics:
-        found = self._log.statistics()
-        return msgspec.structs.replace(found, rewrite=found.rewrite or self._old_entries or self._old_chunks)
+        statistics = self._log.statistics()
+        return msgspec.structs.replace(
+            statistics, rewrite=statistics.rewrite or self._has_outdated_entries or self._has_outdated_chunks
+        )
 
-    def _entry(self, entry: Entry) -> Entry:
+    def _decrypt_entry(self, entry: LogEntry) -> LogEntry:
         payload = entry.payload
-        if not payload.startswith(MARKER):
-            self._old_entries = self._old_entries or self._wanted(payload)
+        if not payload.startswith(ENCRYPTED_MARKER):
+            self._has_outdated_entries = self._has_outdated_entries or self._needs_encryption(payload)
             return entry
-        self._old_entries = self._old_entries or not self._current(payload)
-        opened = self._keys.open(payload, _entry_place(entry), f"entry {entry.index}")
-        return Entry(entry.index, entry.term, opened)
+        self._has_outdated_entries = self._has_outdated_entries or not self._uses_current_key(payload)
+        plaintext = self._keys.decrypt(payload, _entry_associated_data(entry), f"entry {entry.index}")
+        return LogEntry(entry.index, entry.term, plaintext)
 
-    def _sealed_chunks(self, mark: Mark, chunks: Iterable[bytes]) -> Iterator[bytes]:
+    def _encrypt_chunks(self, position: LogPosition, chunks: Iterable[bytes]) -> Iterator[bytes]:
         for number, chunk in enumerate(chunks, 1):
-            yield self._seal(chunk, _chunk_place(mark, number)) if self._wanted(chunk) else chunk
+            yield (
+                self._encrypt_data(chunk, _chunk_associated_data(position, number))
+                if self._needs_encryption(chunk)
+                else chunk
+            )
 
-    def _wanted(self, data: bytes) -> bool:
+    def _needs_encryption(self, data: bytes) -> bool:
         return any(prefix in data for prefix in self._prefixes)
 
-    def _seal(self, data: bytes, place: bytes) -> bytes:
-        return self._keys.seal(data, place, self._random_bytes(NONCE_BYTES))
+    def _encrypt_data(self, data: bytes, associated_data: bytes) -> bytes:
+        return self._keys.encrypt(data, associated_data, self._random_bytes(NONCE_BYTES))
 
-    def _current(self, sealed: bytes) -> bool:
-        """Whether ``sealed`` was encrypted with the current key, the first of the keyring."""
-        return sealed[2 : 2 + NAME_BYTES] == self._keys.first
+    def _uses_current_key(self, encrypted: bytes) -> bool:
+        """Whether ``encrypted`` was encrypted with the current key, the first of the keyring."""
+        return encrypted[2 : 2 + NAME_BYTES] == self._keys.primary_name
 
 
-def _entry_place(entry: Entry) -> bytes:
+def _entry_associated_data(entry: LogEntry) -> bytes:
     return pack("<cQQ", b"e", entry.index, entry.term)
 
 
-def _chunk_place(mark: Mark, number: int) -> bytes:
-    return pack("<cQQQ", b"c", mark.index, mark.term, number)
+def _chunk_associated_data(position: LogPosition, number: int) -> bytes:
+    return pack("<cQQQ", b"c", position.index, position.term, number)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
-from orchestrator.store.machine import Machine
-from orchestrator.store.protocol import Committed, Since, SinceReply
+from orchestrator.store.machine import StateMachine
+from orchestrator.store.protocol import ChangesSinceReply, CommittedChange, GetChangesSince
 from orchestrator.store.reading import check_revision
 
 MAX_CHANGES = 256
@@ -16,16 +16,16 @@ MAX_BYTES = 1 << 20
 _encode = msgspec.msgpack.Encoder().encode
 
 
-def since(machine: Machine, query: Since) -> SinceReply:
+def read_changes_since(machine: StateMachine, query: GetChangesSince) -> ChangesSinceReply:
     """The next changes after the query's revision. A transaction is never split. Raises ``Unreadable``."""
     check_revision(machine, query.revision)
     if machine.revision - query.revision < query.least:
-        return SinceReply(machine.revision, query.revision, _encode([]))
-    found: list[Committed] = []
+        return ChangesSinceReply(machine.revision, query.revision, _encode([]))
+    changes: list[CommittedChange] = []
     size = 0
-    for record in machine.history.following(query.revision):
-        if (len(found) >= MAX_CHANGES or size >= MAX_BYTES) and record.revision != found[-1].revision:
-            return SinceReply(machine.revision, found[-1].revision, _encode(found))
-        found.append(Committed(record.revision, record.at, record.deleted, record.cause, record.value))
+    for record in machine.history.iter_after(query.revision):
+        if (len(changes) >= MAX_CHANGES or size >= MAX_BYTES) and record.revision != changes[-1].revision:
+            return ChangesSinceReply(machine.revision, changes[-1].revision, _encode(changes))
+        changes.append(CommittedChange(record.revision, record.at, record.deleted, record.cause, record.value))
         size += sum(map(len, record.value.parts))
-    return SinceReply(machine.revision, machine.revision, _encode(found))
+    return ChangesSinceReply(machine.revision, machine.revision, _encode(changes))

@@ -1,7 +1,7 @@
 """Converts the state machine to chunks of bytes and back.
 
 A snapshot has the values at the compacted revision and every change since. The history, the indexes and the keys of
-leases are computed from these. The state is captured in one moment (values and records never change, so a list of them
+leases are computed from these. The state is captured at once (values and records never change, so a list of them
 is a copy). It is encoded chunk by chunk afterwards, while the store serves.
 """
 
@@ -12,9 +12,9 @@ from typing import TypeVar
 
 import msgspec
 
-from orchestrator.raft.config import Config
-from orchestrator.store.history import History, Record
-from orchestrator.store.machine import Machine
+from orchestrator.raft.config import Membership
+from orchestrator.store.history import ChangeRecord, History
+from orchestrator.store.machine import StateMachine
 from orchestrator.store.protocol import BatchReply, Change, TxnReply, Value
 
 CHUNK_BYTES = 512 << 10
@@ -25,7 +25,7 @@ CHUNK_ITEMS = 1_000
 T = TypeVar("T")
 
 
-class Head(msgspec.Struct, frozen=True, array_like=True, tag=0):
+class HeadChunk(msgspec.Struct, frozen=True, array_like=True, tag=0):
     """The first chunk: everything except keys and history."""
 
     revision: int
@@ -38,17 +38,17 @@ class Head(msgspec.Struct, frozen=True, array_like=True, tag=0):
     transactions: list[tuple[str, TxnReply]]
     order: list[str]
     """The remembered request ids, oldest first."""
-    config: Config = Config()
+    config: Membership = Membership()
     """The members (none if the version that wrote the snapshot did not support groups)."""
 
 
-class Values(msgspec.Struct, frozen=True, array_like=True, tag=1):
+class ValuesChunk(msgspec.Struct, frozen=True, array_like=True, tag=1):
     """A snapshot chunk with values as they were at the compacted revision."""
 
     values: list[Value]
 
 
-class Log(msgspec.Struct, frozen=True, array_like=True, tag=2):
+class HistoryChunk(msgspec.Struct, frozen=True, array_like=True, tag=2):
     """The changes after the compacted revision, in order: revision, milliseconds, and the change.
 
     A part that stayed the same is None.
@@ -57,83 +57,83 @@ class Log(msgspec.Struct, frozen=True, array_like=True, tag=2):
     changes: list[tuple[int, int, Change]]
 
 
-class Unreadable(Exception):
+class UnreadableSnapshot(Exception):
     """The bytes are not a snapshot of Podium."""
 
 
 _encode = msgspec.msgpack.Encoder().encode
-_decoder = msgspec.msgpack.Decoder(Head | Values | Log)
+_decoder = msgspec.msgpack.Decoder(HeadChunk | ValuesChunk | HistoryChunk)
 
 
-def dump(machine: Machine) -> Iterator[bytes]:
+def dump_snapshot(machine: StateMachine) -> Iterator[bytes]:
     """Captures the machine at the moment of the call. The chunks are encoded when they are requested."""
-    head = _head(machine)
+    head = _build_head(machine)
     live = list(machine.live.values())
-    return _chunks(head, live, machine.history.frozen(machine.history.compacted))
+    return _encode_chunks(head, live, machine.history.iter_frozen_after(machine.history.compacted))
 
 
-def load(chunks: Iterable[bytes]) -> Machine:
-    """Raises ``Unreadable``."""
-    loading = Loading()
+def load_snapshot(chunks: Iterable[bytes]) -> StateMachine:
+    """Builds a state machine from the chunks of a snapshot. Raises ``UnreadableSnapshot``."""
+    loader = SnapshotLoader()
     for chunk in chunks:
-        loading.add(chunk)
-    return loading.finish()
+        loader.add_chunk(chunk)
+    return loader.finish()
 
 
-class Loading:
+class SnapshotLoader:
     """Builds a machine chunk by chunk."""
 
     def __init__(self) -> None:
-        self._machine = Machine()
-        self._head: Head | None = None
+        self._machine = StateMachine()
+        self._head: HeadChunk | None = None
 
-    def add(self, chunk: bytes) -> None:
+    def add_chunk(self, chunk: bytes) -> None:
         try:
-            piece = _decoder.decode(chunk)
+            decoded = _decoder.decode(chunk)
         except (msgspec.MsgspecError, UnicodeDecodeError) as error:
-            raise Unreadable(f"expected a chunk of a snapshot, found {error}") from error
-        if self._head is None and not isinstance(piece, Head):
-            raise Unreadable("expected the head of a snapshot first, found another chunk")
+            raise UnreadableSnapshot(f"expected a chunk of a snapshot, found {error}") from error
+        if self._head is None and not isinstance(decoded, HeadChunk):
+            raise UnreadableSnapshot("expected the head of a snapshot first, found another chunk")
         try:
-            self._take(piece)
+            self._apply_chunk(decoded)
         except (LookupError, TypeError, ValueError) as error:
-            raise Unreadable(f"expected what follows from the chunks before, found {error!r}") from error
+            raise UnreadableSnapshot(f"expected what follows from the chunks before, found {error!r}") from error
 
-    def _take(self, piece: Head | Values | Log) -> None:
-        if isinstance(piece, Head):
-            self._begin(piece)
-        elif isinstance(piece, Values):
-            self._machine.restore(piece.values)
+    def _apply_chunk(self, chunk: HeadChunk | ValuesChunk | HistoryChunk) -> None:
+        if isinstance(chunk, HeadChunk):
+            self._apply_head(chunk)
+        elif isinstance(chunk, ValuesChunk):
+            self._machine.restore(chunk.values)
         else:
-            for revision, at, change in piece.changes:
-                self._machine.replay(revision, at, change)
+            for revision, timestamp, change in chunk.changes:
+                self._machine.replay(revision, timestamp, change)
 
-    def finish(self) -> Machine:
+    def finish(self) -> StateMachine:
         if self._head is None:
-            raise Unreadable("expected a snapshot, found no chunk")
+            raise UnreadableSnapshot("expected a snapshot, found no chunk")
         self._machine.revision = self._head.revision
         return self._machine
 
-    def _begin(self, head: Head) -> None:
+    def _apply_head(self, head: HeadChunk) -> None:
         self._head = head
         machine = self._machine
         machine.history = History(machine.live, head.compacted)
         machine.quota_bytes = head.quota_bytes
         machine.config = head.config
-        machine.leases.granted = head.leases_granted
+        machine.leases.last_generated_id = head.leases_granted
         for lease, ttl in head.leases:
             machine.leases.restore(lease, ttl)
         replies: dict[str, BatchReply | TxnReply] = {**dict(head.batches), **dict(head.transactions)}
         machine.requests.restore([(request, replies[request]) for request in head.order])
 
 
-def _head(machine: Machine) -> Head:
+def _build_head(machine: StateMachine) -> HeadChunk:
     remembered = machine.requests.items()
-    return Head(
+    return HeadChunk(
         machine.revision,
         machine.history.compacted,
         machine.quota_bytes,
-        machine.leases.granted,
+        machine.leases.last_generated_id,
         [(lease.lease, lease.ttl_milliseconds) for lease in machine.leases.all()],
         [(request, reply) for request, reply in remembered if isinstance(reply, BatchReply)],
         [(request, reply) for request, reply in remembered if isinstance(reply, TxnReply)],
@@ -142,16 +142,16 @@ def _head(machine: Machine) -> Head:
     )
 
 
-def _chunks(head: Head, live: list[Value], log: Iterator[Record]) -> Iterator[bytes]:
+def _encode_chunks(head: HeadChunk, live: list[Value], log: Iterator[ChangeRecord]) -> Iterator[bytes]:
     yield _encode(head)
     records = list(log)
-    for values in _cut(_base(head.compacted, live, records), _value_bytes):
-        yield _encode(Values(values))
-    for changed in _cut(_drained(records), _record_bytes):
-        yield _encode(Log([(record.revision, record.at, _change(record)) for record in changed]))
+    for values in _split_into_chunks(_iter_base_values(head.compacted, live, records), _value_bytes):
+        yield _encode(ValuesChunk(values))
+    for changed in _split_into_chunks(_drain_records(records), _record_bytes):
+        yield _encode(HistoryChunk([(record.revision, record.at, _record_to_change(record)) for record in changed]))
 
 
-def _base(compacted: int, live: list[Value], records: list[Record]) -> Iterator[Value]:
+def _iter_base_values(compacted: int, live: list[Value], records: list[ChangeRecord]) -> Iterator[Value]:
     """The values at the compacted revision: those unchanged since, and those that a key's first change replaced."""
     yield from (value for value in live if value.mod_revision <= compacted)
     seen = set()
@@ -163,14 +163,14 @@ def _base(compacted: int, live: list[Value], records: list[Record]) -> Iterator[
                 yield record.previous
 
 
-def _drained(records: list[Record]) -> Iterator[Record]:
+def _drain_records(records: list[ChangeRecord]) -> Iterator[ChangeRecord]:
     """Yields and frees the records one by one. Freeing all of them at once would block the process noticeably."""
     records.reverse()
     while records:
         yield records.pop()
 
 
-def _change(record: Record) -> Change:
+def _record_to_change(record: ChangeRecord) -> Change:
     """The change that leads from the record's previous value to its value."""
     value, previous = record.value, record.previous
     if record.deleted:
@@ -184,7 +184,7 @@ def _change(record: Record) -> Change:
     return Change(value.key, parts, None, fields, value.lease, record.cause)
 
 
-def _cut(items: Iterable[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:
+def _split_into_chunks(items: Iterable[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:
     """Splits ``items`` into lists. A list ends when it reaches ``CHUNK_ITEMS`` items or ``CHUNK_BYTES`` bytes."""
     chunk: list[T] = []
     size = 0
@@ -202,5 +202,5 @@ def _value_bytes(value: Value) -> int:
     return sum(map(len, value.parts))
 
 
-def _record_bytes(record: Record) -> int:
+def _record_bytes(record: ChangeRecord) -> int:
     return _value_bytes(record.value)

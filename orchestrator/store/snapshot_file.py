@@ -15,13 +15,13 @@ from typing import BinaryIO
 from zlib import crc32
 
 MAGIC = b"podium-snapshot\x01"
-END = 0xFFFFFFFF
+END_MARKER = 0xFFFFFFFF
 MAX_CHUNK_BYTES = 256 << 20
 """The largest chunk accepted in a file.
 
 It is far above any real chunk, even one with a value as large as a request body.
 """
-_HEAD = Struct("<II")
+_CHUNK_HEADER = Struct("<II")
 
 
 class SnapshotDamaged(Exception):
@@ -32,32 +32,33 @@ class SnapshotDamaged(Exception):
         self.path = path
         self.where = where
         self.expected = expected
-        self.found = found
+        self.actual = found
 
 
-def frame(chunks: Iterable[bytes]) -> Iterator[bytes]:
-    """The bytes of a snapshot file, piece by piece."""
+def frame_chunks(chunks: Iterable[bytes]) -> Iterator[bytes]:
+    """The bytes of a snapshot file, one segment at a time."""
     digest = hashlib.sha256(MAGIC)
     yield MAGIC
     for chunk in chunks:
-        head = _HEAD.pack(len(chunk), crc32(chunk))
+        head = _CHUNK_HEADER.pack(len(chunk), crc32(chunk))
         digest.update(head)
         digest.update(chunk)
         yield head + chunk
-    end = _HEAD.pack(END, 0)
+    end = _CHUNK_HEADER.pack(END_MARKER, 0)
     digest.update(end)
     yield end + digest.digest()
 
 
-def write(path: str | os.PathLike[str], pieces: Iterable[bytes]) -> int:
-    """Writes the output of ``frame`` durably and returns its size. The file gets its name only when it is complete."""
+def write_snapshot_file(path: str | os.PathLike[str], segments: Iterable[bytes]) -> int:
+    """Writes the output of ``frame_chunks`` durably and returns its size. The file gets its name only when it is
+    complete."""
     target = Path(path)
     draft = target.with_name(target.name + ".part")
     size = 0
     with draft.open("wb") as file:
         os.chmod(draft, 0o600)
-        for piece in pieces:
-            size += file.write(piece)
+        for segment in segments:
+            size += file.write(segment)
         file.flush()
         os.fsync(file.fileno())
     draft.replace(target)
@@ -69,31 +70,32 @@ def write(path: str | os.PathLike[str], pieces: Iterable[bytes]) -> int:
     return size
 
 
-def verify(path: str | os.PathLike[str]) -> int:
+def verify_snapshot_file(path: str | os.PathLike[str]) -> int:
     """Reads the whole file and returns the number of its chunks. Raises ``SnapshotDamaged``, ``OSError``."""
-    return sum(1 for _ in read(path))
+    return sum(1 for _ in read_snapshot_file(path))
 
 
-def read(path: str | os.PathLike[str]) -> Iterator[bytes]:
-    """The chunks. Raises ``SnapshotDamaged``, perhaps only after the last chunk: call ``verify`` first."""
+def read_snapshot_file(path: str | os.PathLike[str]) -> Iterator[bytes]:
+    """The chunks. Raises ``SnapshotDamaged``, perhaps only after the last chunk: call ``verify_snapshot_file``
+    first."""
     name = os.fspath(path)
     with open(path, "rb") as file:
         digest = hashlib.sha256()
-        found = file.read(len(MAGIC))
-        if found != MAGIC:
-            raise SnapshotDamaged(name, "its beginning", repr(MAGIC), repr(found))
-        digest.update(found)
-        while (chunk := _chunk(name, file, digest)) is not None:
+        magic = file.read(len(MAGIC))
+        if magic != MAGIC:
+            raise SnapshotDamaged(name, "its beginning", repr(MAGIC), repr(magic))
+        digest.update(magic)
+        while (chunk := _read_chunk(name, file, digest)) is not None:
             yield chunk
 
 
-def _chunk(name: str, file: BinaryIO, digest: hashlib._Hash) -> bytes | None:
+def _read_chunk(name: str, file: BinaryIO, digest: hashlib._Hash) -> bytes | None:
     where = f"byte {file.tell()}"
-    head = _exactly(name, file, _HEAD.size)
-    length, seal = _HEAD.unpack(head)
+    head = _read_exactly(name, file, _CHUNK_HEADER.size)
+    length, checksum = _CHUNK_HEADER.unpack(head)
     digest.update(head)
-    if length == END:
-        written = _exactly(name, file, digest.digest_size)
+    if length == END_MARKER:
+        written = _read_exactly(name, file, digest.digest_size)
         if written != digest.digest():
             raise SnapshotDamaged(name, where, f"SHA-256 {digest.hexdigest()}", written.hex())
         if file.read(1):
@@ -101,16 +103,16 @@ def _chunk(name: str, file: BinaryIO, digest: hashlib._Hash) -> bytes | None:
         return None
     if length > MAX_CHUNK_BYTES:
         raise SnapshotDamaged(name, where, f"a chunk of at most {MAX_CHUNK_BYTES} bytes", f"{length}")
-    chunk = _exactly(name, file, length)
+    chunk = _read_exactly(name, file, length)
     digest.update(chunk)
-    if crc32(chunk) != seal:
-        raise SnapshotDamaged(name, where, f"checksum {seal:08x}", f"{crc32(chunk):08x}")
+    if crc32(chunk) != checksum:
+        raise SnapshotDamaged(name, where, f"checksum {checksum:08x}", f"{crc32(chunk):08x}")
     return chunk
 
 
-def _exactly(name: str, file: BinaryIO, size: int) -> bytes:
+def _read_exactly(name: str, file: BinaryIO, size: int) -> bytes:
     where = f"byte {file.tell()}"
-    found = file.read(size)
-    if len(found) != size:
-        raise SnapshotDamaged(name, where, f"{size} bytes", f"{len(found)}")
-    return found
+    data = file.read(size)
+    if len(data) != size:
+        raise SnapshotDamaged(name, where, f"{size} bytes", f"{len(data)}")
+    return data

@@ -15,22 +15,26 @@ import msgspec
 
 from actors import Actor, Down, Exit, Refused, Tell
 from actors.timer import Alarm
-from orchestrator.store.causes import causes, changed
-from orchestrator.store.commands import CompactTo
-from orchestrator.store.group import FromMember, Group, MemberLost
-from orchestrator.store.interned import interned_changes
-from orchestrator.store.log import Log
-from orchestrator.store.machine import Applied, Machine, code_of
-from orchestrator.store.member import Lost, Member
-from orchestrator.store.membership import members
-from orchestrator.store.notices import Notices
+from orchestrator.store.causes import list_recent_values, trace_causes
+from orchestrator.store.commands import CompactCommand
+from orchestrator.store.group import FromMember, MemberLost, RaftGroup
+from orchestrator.store.interned import intern_changes
+from orchestrator.store.log import StoreLog
+from orchestrator.store.machine import ApplyResult, StateMachine, refusal_code
+from orchestrator.store.member import ProposalFailure, StoreMember
+from orchestrator.store.membership import list_members
+from orchestrator.store.notices import CommitNotificationBuffer
 from orchestrator.store.proposals import Proposal, to_command
 from orchestrator.store.protocol import (
     Batch,
-    Causes,
-    Changed,
+    ChangesSinceReply,
     Compact,
     Get,
+    GetCauses,
+    GetChangesSince,
+    GetChangesUntil,
+    GetKeyChanges,
+    GetRecentValues,
     GetReply,
     LeaseGrant,
     LeaseKeepAlive,
@@ -49,61 +53,57 @@ from orchestrator.store.protocol import (
     Refusal,
     SaveSnapshot,
     SetQuota,
-    Since,
-    SinceReply,
     SnapshotReply,
     StatusReply,
     StoreRequest,
     StoreStatus,
     Txn,
-    Until,
     Unwatch,
-    Versions,
     Watch,
     WatchCredit,
     WatchReply,
 )
-from orchestrator.store.reading import Unreadable, check_revision, get, read
-from orchestrator.store.recent import recent
-from orchestrator.store.reconfiguring import Reconfiguring
-from orchestrator.store.replica import ALONE, Replica
-from orchestrator.store.replies import applied, into, kept_alive
-from orchestrator.store.retention import DEFAULT_RETENTION, Forgetting, Retention
-from orchestrator.store.since import since
-from orchestrator.store.snapshot import dump
-from orchestrator.store.snapshot_file import frame, write
-from orchestrator.store.watch import Watches, by_mail
-from orchestrator.store.wire import Wire, decode_wire, encode_wire
+from orchestrator.store.reading import RevisionUnavailable, check_revision, read_keys, read_range
+from orchestrator.store.recent import read_recent_changes
+from orchestrator.store.reconfiguring import MembershipChanger
+from orchestrator.store.replica import SINGLE_MEMBER, Replica
+from orchestrator.store.replies import await_keep_alive_reply, await_proposal_reply, future_callback
+from orchestrator.store.retention import DEFAULT_RETENTION, CompactionPlanner, Retention
+from orchestrator.store.since import read_changes_since
+from orchestrator.store.snapshot import dump_snapshot
+from orchestrator.store.snapshot_file import frame_chunks, write_snapshot_file
+from orchestrator.store.watch import WatchRegistry, send_to_mailbox
+from orchestrator.store.wire import MemberMessage, decode_wire, encode_wire
 
 MAX_WAITING = 8_192
 """The most proposals that may wait for a commit. Further ones are refused with code "busy"."""
 PROGRESS_SECONDS = 30.0
 """The interval of progress frames. A watcher can request one earlier with a credit of 0."""
-LEAST_WAIT_SECONDS = 0.01
+MIN_TIMER_SECONDS = 0.01
 """The shortest timer for the end of a lease. A timer that fired slightly early could otherwise fire endlessly."""
 
 
-class _Again(Tell, wire_name="orchestrator.store.store._Again"):
+class _ResendFrames(Tell, wire_name="orchestrator.store.store._Again"):
     """A timer message: resend the frames that the mailboxes of watchers did not accept."""
 
 
-class _Progress(Tell, wire_name="orchestrator.store.store._Progress"):
+class _SendProgress(Tell, wire_name="orchestrator.store.store._Progress"):
     """A timer message: send progress frames to the watchers."""
 
 
-class _Tick(Tell, wire_name="orchestrator.store.store._Tick"):
+class _RaftTick(Tell, wire_name="orchestrator.store.store._Tick"):
     """A timer message: the next Raft tick is due."""
 
 
-class _Expire(Tell, wire_name="orchestrator.store.store._Expire"):
+class _ExpireLeases(Tell, wire_name="orchestrator.store.store._Expire"):
     """A lease may have expired."""
 
 
-class _CompactNow(Tell, wire_name="orchestrator.store.store._CompactNow"):
+class _CheckCompaction(Tell, wire_name="orchestrator.store.store._CompactNow"):
     """A timer message: check whether old history must be compacted."""
 
 
-_Timer = _Again | _Progress | _Tick | _Expire | _CompactNow
+_Timer = _ResendFrames | _SendProgress | _RaftTick | _ExpireLeases | _CheckCompaction
 StoreMessage = StoreRequest | MembershipRequest | FromMember | MemberLost | Down | _Timer
 
 
@@ -111,293 +111,303 @@ class Store(Actor):
     """The store's actor. It opens ``log`` each time it starts, and closes it each time it stops."""
 
     def __init__(
-        self, log: Log, retention: Retention = DEFAULT_RETENTION, member: str = "local", group: Group | None = None
+        self,
+        log: StoreLog,
+        retention: Retention = DEFAULT_RETENTION,
+        member: str = "local",
+        group: RaftGroup | None = None,
     ) -> None:
         self._group = group
-        self._replica = Replica(log, group.settings if group else ALONE, self._send)
+        self._replica = Replica(log, group.settings if group else SINGLE_MEMBER, self._send_to_member)
         self._check_seconds = retention.check_seconds
-        self._forgetting = Forgetting(retention)
+        self._compaction_planner = CompactionPlanner(retention)
         # Whether a compaction was proposed and not answered yet.
         self._compacting = False
         self._name = member
-        self._watches = Watches(by_mail, self._again)
+        self._watches = WatchRegistry(send_to_mailbox, self._schedule_resend)
         self._wake = asyncio.Event()
-        self._misheard = 0
+        self._undecodable_count = 0
         self._snapshot: asyncio.Task[None] | None = None
         # The time at which the next lease may expire, and the alarm for it.
         self._expiry: tuple[float, Alarm] | None = None
 
     async def start(self) -> None:
         clock = self.context.clock
-        self._notices = Notices(self._transmit, clock)
-        self._member = Member(
+        self._notifications = CommitNotificationBuffer(self._transmit_message, clock)
+        self._member = StoreMember(
             self._replica,
-            send=self._send,
+            send=self._send_to_member,
             now=clock.monotonic,
-            name=f"{self._replica.settings.member}-{self._milliseconds():x}-{self.context.random.getrandbits(32):x}",
+            name=f"{self._replica.settings.member}-{self._now_milliseconds():x}-{self.context.random.getrandbits(32):x}",
             watches=self._watches,
             tick_seconds=self._group.tick_seconds if self._group else 0.0,
         )
         await self._member.open()
-        self._reconfiguring = Reconfiguring(self._replica.raft, clock, self._wake.set)
-        if self._replica.cut:
-            self.context.log.warning("log tail cut", found=self._replica.cut)
-        self.context.task(self._commit(), "commit")
+        self._membership_changer = MembershipChanger(self._replica.raft, clock, self._wake.set)
+        if self._replica.torn_tail:
+            self.context.log.warning("log tail cut", found=self._replica.torn_tail)
+        self.context.task(self._run_commit_loop(), "commit")
         if self._group is not None:
-            self.context.send_every(self._group.tick_seconds, _Tick())
-        self.context.send_every(PROGRESS_SECONDS, _Progress())
-        self.context.send_every(self._check_seconds, _CompactNow())
+            self.context.send_every(self._group.tick_seconds, _RaftTick())
+        self.context.send_every(PROGRESS_SECONDS, _SendProgress())
+        self.context.send_every(self._check_seconds, _CheckCompaction())
 
-    def _hear(self, frame: bytes) -> None:
+    def _handle_member_frame(self, frame: bytes) -> None:
         """Handles a message of another member. Ignores an undecodable one: it is damaged or of a newer version."""
         try:
-            said = decode_wire(frame)
-        except (msgspec.MsgspecError, UnicodeDecodeError) as wrong:
-            self._misheard += 1
-            if self._misheard.bit_count() == 1:  # log only the 1st, 2nd, 4th, 8th, ... failure
-                self.context.log.warning("a member is not understood", times=self._misheard, reason=str(wrong))
+            message = decode_wire(frame)
+        except (msgspec.MsgspecError, UnicodeDecodeError) as error:
+            self._undecodable_count += 1
+            if self._undecodable_count.bit_count() == 1:  # log only the 1st, 2nd, 4th, 8th, ... failure
+                self.context.log.warning("a member is not understood", times=self._undecodable_count, reason=str(error))
             return
-        self._member.receive(said)
+        self._member.receive(message)
         self._wake.set()
 
     async def receive(self, message: StoreMessage) -> Any:
         match message:
             case Batch() | Txn() | Compact() | LeaseGrant() | LeaseRevoke() | SetQuota():
-                return self._propose(message)
+                return self._handle_proposal(message)
             case Get() | Range():
-                return self._read(message)
+                return self._handle_read(message)
             case FromMember(frame=frame):
-                self._hear(frame)
-            case _Tick():
-                self._catch_up()
+                self._handle_member_frame(frame)
+            case _RaftTick():
+                self._process_due_ticks()
             case MemberLost(member=member):
-                self._member.lost(member)
+                self._member.on_connection_lost(member)
                 self._wake.set()
             case Watch():
-                return self._watch(message)
-            case WatchCredit(watch=number, frames=frames):
-                self._watches.credit(number, frames, self._machine.revision)
-            case Unwatch(watch=number):
-                self._watches.close(number)
+                return self._handle_watch(message)
+            case WatchCredit(watch=watch_id, frames=frames):
+                self._watches.add_credit(watch_id, frames, self._state_machine.revision)
+            case Unwatch(watch=watch_id):
+                self._watches.close(watch_id)
             case LeaseKeepAlive(lease=lease):
-                return self._keep_alive(lease)
+                return self._handle_keep_alive(lease)
             case LeaseStatus(lease=lease):
-                return self._lease_status(lease)
+                return self._get_lease_status(lease)
             case LeaseList():
                 return [lease.lease for lease in self._replica.machine.leases.all()]
             case StoreStatus():
-                return self._status()
+                return self._build_status()
             case MemberList():
-                return members(self._replica.raft)
+                return list_members(self._replica.raft)
             case MemberAdd() | MemberPromote() | MemberRemove():
-                return self.context.later(self._reconfiguring.change(message))
+                return self.context.later(self._membership_changer.change_membership(message))
             case MoveLeader(member=member):
-                return self.context.later(self._reconfiguring.move_leader(member))
+                return self.context.later(self._membership_changer.move_leader(member))
             case SaveSnapshot(path=path):
                 return self.context.later(self._save_snapshot(path))
-            case Causes(revision=revision):
-                return causes(self._replica.machine, revision)
-            case Changed(key=key, limit=limit):
-                return changed(self._replica.machine, key, limit)
-            case Versions() | Until():
-                return recent(self._replica.machine, message)
-            case Since():
-                return self._read(message)
+            case GetCauses(revision=revision):
+                return trace_causes(self._replica.machine, revision)
+            case GetRecentValues(key=key, limit=limit):
+                return list_recent_values(self._replica.machine, key, limit)
+            case GetKeyChanges() | GetChangesUntil():
+                return read_recent_changes(self._replica.machine, message)
+            case GetChangesSince():
+                return self._handle_read(message)
             case Down(ref=ref):
                 self._watches.close_subscriber(ref)
-            case _Again():
-                self._watches.retry()
-            case _Progress():
-                self._watches.advance(self._machine.revision)
-            case _Expire():
-                self._expire()
-            case _CompactNow():
-                self._compact()
+            case _ResendFrames():
+                self._watches.retry_stalled()
+            case _SendProgress():
+                self._watches.send_progress(self._state_machine.revision)
+            case _ExpireLeases():
+                self._expire_leases()
+            case _CheckCompaction():
+                self._check_compaction()
             case _:
                 assert_never(message)
         return None
 
     async def stop(self, exit: Exit) -> None:
-        self._watches.end_all(Refusal.STOPPED, f"the store stops at revision {self._machine.revision}")
+        self._watches.end_all(Refusal.STOPPED, f"the store stops at revision {self._state_machine.revision}")
         await self._replica.close()
 
     @property
-    def _machine(self) -> Machine:
+    def _state_machine(self) -> StateMachine:
         return self._replica.machine
 
-    def _propose(self, proposal: Proposal) -> Any:
+    def _handle_proposal(self, proposal: Proposal) -> Any:
         """Queues the proposal for the next group commit, which produces its reply."""
         if self._member.waiting >= MAX_WAITING:
             raise Refused("busy", f"{MAX_WAITING} proposals wait for the disk: try again")
         if isinstance(proposal, Batch):
-            proposal = Batch(interned_changes(proposal.changes), proposal.request_id)
-        future: asyncio.Future[Applied | Lost] = asyncio.get_running_loop().create_future()
-        self._member.propose(to_command(proposal, self._milliseconds()), into(future))
+            proposal = Batch(intern_changes(proposal.changes), proposal.request_id)
+        future: asyncio.Future[ApplyResult | ProposalFailure] = asyncio.get_running_loop().create_future()
+        self._member.propose(to_command(proposal, self._now_milliseconds()), future_callback(future))
         self._wake.set()
-        return self.context.later(applied(future))
+        return self.context.later(await_proposal_reply(future))
 
-    async def _commit(self) -> None:
+    async def _run_commit_loop(self) -> None:
         """The group commit: proposals that arrive during one append go into the next."""
         while True:
             await self._wake.wait()
             self._wake.clear()
             busy = True
             while busy:
-                if self._replica.restoring and self._snapshot is not None:
+                if self._replica.is_restoring and self._snapshot is not None:
                     await asyncio.wait([self._snapshot])
-                busy = await self._member.perform()
-                self._await_expiry()
-                await self._keep_house()
+                busy = await self._member.process_ready()
+                self._schedule_lease_expiry()
+                await self._run_maintenance()
 
-    async def _keep_house(self) -> None:
+    async def _run_maintenance(self) -> None:
         """Keeps the log short, its appends fast and the history bounded, in small steps."""
-        self._compact_step()
+        self._propose_compaction_step()
         log = self._replica.log
-        if log.untidy or not self._member.waiting:
-            await log.tidy()
+        if log.needs_checkpoint or not self._member.waiting:
+            await log.checkpoint()
         if self._replica.snapshot_due and (self._snapshot is None or self._snapshot.done()):
-            self._snapshot = self.context.task(self._replica.snapshot(), "snapshot")
+            self._snapshot = self.context.task(self._replica.take_snapshot(), "snapshot")
 
-    def _read(self, query: Get | Range | Since) -> Any:
-        if self._replica.alone or 0 < query.revision <= self._machine.revision:
-            return self._read_now(query)
-        return self.context.later(self._read_confirmed(query))
+    def _handle_read(self, query: Get | Range | GetChangesSince) -> Any:
+        if self._replica.is_sole_voter or 0 < query.revision <= self._state_machine.revision:
+            return self._read_locally(query)
+        return self.context.later(self._read_linearizable(query))
 
-    def _read_now(self, query: Get | Range | Since) -> GetReply | RangeReply | SinceReply:
+    def _read_locally(self, query: Get | Range | GetChangesSince) -> GetReply | RangeReply | ChangesSinceReply:
         try:
             if isinstance(query, Get):
-                return get(self._machine, query)
-            return read(self._machine, query) if isinstance(query, Range) else since(self._machine, query)
-        except Unreadable as error:
-            raise Refused(code_of(error.refusal), str(error), (error.asked, error.limit)) from None
+                return read_keys(self._state_machine, query)
+            return (
+                read_range(self._state_machine, query)
+                if isinstance(query, Range)
+                else read_changes_since(self._state_machine, query)
+            )
+        except RevisionUnavailable as error:
+            raise Refused(refusal_code(error.refusal), str(error), (error.requested, error.limit)) from None
 
-    async def _read_confirmed(self, query: Get | Range | Since) -> GetReply | RangeReply | SinceReply:
-        await self._confirm()
-        return self._read_now(query)
+    async def _read_linearizable(
+        self, query: Get | Range | GetChangesSince
+    ) -> GetReply | RangeReply | ChangesSinceReply:
+        await self._await_read_index()
+        return self._read_locally(query)
 
-    async def _confirm(self) -> None:
+    async def _await_read_index(self) -> None:
         """Returns when this member has applied every write acknowledged before the call. Raises ``Refused``."""
-        self._catch_up()
+        self._process_due_ticks()
         future: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
-        self._member.read(into(future))
+        self._member.read(future_callback(future))
         self._wake.set()
         if not await future:
             raise Refused("unavailable", "no leader of the store can be reached: try again")
 
-    def _watch(self, watch: Watch) -> Any:
-        if self._replica.alone or 0 < watch.revision <= self._machine.revision:
-            return self._watch_now(watch)
-        return self.context.later(self._watch_confirmed(watch))
+    def _handle_watch(self, watch: Watch) -> Any:
+        if self._replica.is_sole_voter or 0 < watch.revision <= self._state_machine.revision:
+            return self._open_watch(watch)
+        return self.context.later(self._open_watch_linearizable(watch))
 
-    async def _watch_confirmed(self, watch: Watch) -> WatchReply:
-        await self._confirm()
-        return self._watch_now(watch)
+    async def _open_watch_linearizable(self, watch: Watch) -> WatchReply:
+        await self._await_read_index()
+        return self._open_watch(watch)
 
-    def _watch_now(self, watch: Watch) -> WatchReply:
-        current = self._machine.revision
+    def _open_watch(self, watch: Watch) -> WatchReply:
+        current = self._state_machine.revision
         after = max(0, watch.revision)
         try:
             if watch.revision:
-                check_revision(self._machine, after)
-        except Unreadable as error:
-            raise Refused(code_of(error.refusal), str(error), (error.asked, error.limit)) from None
-        missed = self._machine.history.after(after) if watch.revision else []
+                check_revision(self._state_machine, after)
+        except RevisionUnavailable as error:
+            raise Refused(refusal_code(error.refusal), str(error), (error.requested, error.limit)) from None
+        missed = self._state_machine.history.records_after(after) if watch.revision else []
         self.context.watch(watch.subscriber)
         return WatchReply(self._watches.open(watch, current, missed), current)
 
-    def _keep_alive(self, number: int) -> Any:
-        self._catch_up()
+    def _handle_keep_alive(self, lease_id: int) -> Any:
+        self._process_due_ticks()
         future: asyncio.Future[int | None] = asyncio.get_running_loop().create_future()
-        self._member.keep_alive(number, into(future))
+        self._member.keep_alive(lease_id, future_callback(future))
         self._wake.set()
-        return self.context.later(kept_alive(number, future))
+        return self.context.later(await_keep_alive_reply(lease_id, future))
 
-    def _lease_status(self, number: int) -> LeaseStatusReply:
-        lease = self._machine.leases.get(number)
+    def _get_lease_status(self, lease_id: int) -> LeaseStatusReply:
+        lease = self._state_machine.leases.get(lease_id)
         if lease is None:
-            raise Refused("lease", f"there is no lease {number}: it expired or was revoked")
+            raise Refused("lease", f"there is no lease {lease_id}: it expired or was revoked")
         # Only the leader knows when the lease expires.
-        end = self._member.deadlines.end(number)
-        left = end - self.context.clock.monotonic() if end else lease.ttl_milliseconds / 1000
-        return LeaseStatusReply(number, lease.ttl_milliseconds / 1000, max(0.0, left), sorted(lease.keys))
+        end = self._member.deadlines.get_expiry(lease_id)
+        remaining = end - self.context.clock.monotonic() if end else lease.ttl_milliseconds / 1000
+        return LeaseStatusReply(lease_id, lease.ttl_milliseconds / 1000, max(0.0, remaining), sorted(lease.keys))
 
     async def _save_snapshot(self, path: str) -> SnapshotReply:
         """Captures the current state at once. A thread encodes and writes it."""
-        revision, chunks = self._machine.revision, dump(self._machine)
+        revision, chunks = self._state_machine.revision, dump_snapshot(self._state_machine)
         try:
-            return SnapshotReply(revision, await self.context.blocking(write, path, frame(chunks)))
+            return SnapshotReply(revision, await self.context.blocking(write_snapshot_file, path, frame_chunks(chunks)))
         except OSError as error:
             raise Refused("snapshot", f"cannot write {path}: {error.strerror}") from error
 
-    def _again(self, seconds: float) -> None:
-        self.context.signal_after(seconds, _Again())
+    def _schedule_resend(self, seconds: float) -> None:
+        self.context.signal_after(seconds, _ResendFrames())
 
-    def _await_expiry(self) -> None:
+    def _schedule_lease_expiry(self) -> None:
         """Sets an alarm for the next lease that may expire. Without leases there is no timer."""
-        first = self._member.deadlines.first() if self._member.leads else None
+        first = self._member.deadlines.next_expiry() if self._member.is_leader else None
         if first is not None and (self._expiry is None or first < self._expiry[0]):
             if self._expiry is not None:
                 self._expiry[1].cancel()
-            wait = max(LEAST_WAIT_SECONDS, first - self.context.clock.monotonic())
-            self._expiry = first, self.context.signal_after(wait, _Expire())
+            wait = max(MIN_TIMER_SECONDS, first - self.context.clock.monotonic())
+            self._expiry = first, self.context.signal_after(wait, _ExpireLeases())
 
-    def _expire(self) -> None:
+    def _expire_leases(self) -> None:
         self._expiry = None
-        self._member.expire(self._milliseconds())
+        self._member.expire_leases(self._now_milliseconds())
         self._wake.set()
 
-    def _compact(self) -> None:
-        if self._member.leads:
-            self._forgetting.look(self._machine.history, self._milliseconds())
-            self._compact_step()
+    def _check_compaction(self) -> None:
+        if self._member.is_leader:
+            self._compaction_planner.update_target(self._state_machine.history, self._now_milliseconds())
+            self._propose_compaction_step()
 
-    def _compact_step(self) -> None:
-        if self._compacting or not self._member.leads:
+    def _propose_compaction_step(self) -> None:
+        if self._compacting or not self._member.is_leader:
             return
-        if revision := self._forgetting.step(self._machine.history):
+        if revision := self._compaction_planner.next_compaction_revision(self._state_machine.history):
             self._compacting = True
-            self._member.propose(CompactTo(self._milliseconds(), revision), self._on_compacted)
+            self._member.propose(CompactCommand(self._now_milliseconds(), revision), self._on_compacted)
             self._wake.set()
 
-    def _on_compacted(self, _: Applied | Lost) -> None:
+    def _on_compacted(self, _: ApplyResult | ProposalFailure) -> None:
         self._compacting = False
 
     # The group
 
-    def _catch_up(self) -> None:
-        self._member.catch_up()
+    def _process_due_ticks(self) -> None:
+        self._member.process_due_ticks()
         self._wake.set()
 
-    def _send(self, message: Wire) -> None:
-        self._notices.send(message)
+    def _send_to_member(self, message: MemberMessage) -> None:
+        self._notifications.send(message)
 
-    def _transmit(self, message: Wire) -> None:
+    def _transmit_message(self, message: MemberMessage) -> None:
         if self._group is not None:
             self._group.transport.send(message.to, encode_wire(message))
 
-    def _status(self) -> StatusReply:
+    def _build_status(self) -> StatusReply:
         log = self._replica.log.statistics()
         return StatusReply(
-            revision=self._machine.revision,
-            compacted=self._machine.history.compacted,
-            keys=len(self._machine.live),
+            revision=self._state_machine.revision,
+            compacted=self._state_machine.history.compacted,
+            keys=len(self._state_machine.live),
             log_entries=log.entries,
             log_bytes=log.bytes,
             raft_term=self._replica.raft.term,
             raft_index=self._replica.raft.log.last,
-            leader=self._leader(),
+            leader=self._leader_name(),
             member=self._name,
             watches=len(self._watches),
             commits=log.appends,
             changes=self._member.changes,
-            used_bytes=self._machine.history.bytes,
-            quota_bytes=self._machine.quota_bytes,
-            full=self._machine.full,
+            used_bytes=self._state_machine.history.bytes,
+            quota_bytes=self._state_machine.quota_bytes,
+            full=self._state_machine.is_over_quota,
         )
 
-    def _leader(self) -> str:
+    def _leader_name(self) -> str:
         leader = self._replica.raft.leader
-        return self._name if self._group is None else self._group.name(leader) if leader else ""
+        return self._name if self._group is None else self._group.member_name(leader) if leader else ""
 
-    def _milliseconds(self) -> int:
+    def _now_milliseconds(self) -> int:
         return round(self.context.clock.time() * 1000)

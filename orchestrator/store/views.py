@@ -2,43 +2,44 @@
 
 from __future__ import annotations
 
-from orchestrator.store.fields import match
-from orchestrator.store.history import Record, at_revision
+from orchestrator.store.fields import fields_match
+from orchestrator.store.history import ChangeRecord, with_mod_revision
 from orchestrator.store.protocol import Event
 
 
-class View:
+class RecordEvents:
     """The watch events that one committed change produces for the different filters of watchers."""
 
-    __slots__ = ("_made", "record")
+    __slots__ = ("_events", "record")
 
-    def __init__(self, record: Record) -> None:
+    def __init__(self, record: ChangeRecord) -> None:
         self.record = record
-        self._made: dict[tuple[str, bool], Event] = {}
+        self._events: dict[tuple[str, bool], Event] = {}
 
-    def event(self, wanted: dict[str, str], with_previous: bool) -> Event | None:
-        """The event for a watcher that filters by the fields ``wanted``; None if the record does not concern it."""
+    def event_for_filter(self, required_fields: dict[str, str], with_previous: bool) -> Event | None:
+        """The event for a watcher that filters by the fields ``required_fields``; None if the record does not concern
+        it."""
         record = self.record
-        if not wanted:
-            return self._event("deleted" if record.deleted else "plain", with_previous)
-        before = record.previous is not None and match(wanted, record.previous.fields)
+        if not required_fields:
+            return self._get_cached_event("deleted" if record.deleted else "plain", with_previous)
+        matched_before = record.previous is not None and fields_match(required_fields, record.previous.fields)
         if record.deleted:
-            return self._event("deleted", with_previous) if before else None
-        if match(wanted, record.value.fields):
-            return self._event("plain" if before else "entered", with_previous)
-        return self._event("left", with_previous) if before else None
+            return self._get_cached_event("deleted", with_previous) if matched_before else None
+        if fields_match(required_fields, record.value.fields):
+            return self._get_cached_event("plain" if matched_before else "entered", with_previous)
+        return self._get_cached_event("left", with_previous) if matched_before else None
 
-    def _event(self, form: str, with_previous: bool) -> Event:
-        made = self._made.get((form, with_previous))
-        if made is None:
-            made = self._made[form, with_previous] = _make(self.record, form, with_previous)
-        return made
+    def _get_cached_event(self, form: str, with_previous: bool) -> Event:
+        event = self._events.get((form, with_previous))
+        if event is None:
+            event = self._events[form, with_previous] = _build_event(self.record, form, with_previous)
+        return event
 
 
-def _make(record: Record, form: str, with_previous: bool) -> Event:
+def _build_event(record: ChangeRecord, form: str, with_previous: bool) -> Event:
     previous = record.previous if with_previous else None
     if form == "left":
         assert record.previous is not None, "only a value that matched before can stop matching"
-        return Event(True, False, at_revision(record.previous, record.revision), previous)
+        return Event(True, False, with_mod_revision(record.previous, record.revision), previous)
     created = not record.deleted and (form == "entered" or record.previous is None)
     return Event(record.deleted, created, record.value, previous)

@@ -13,7 +13,7 @@ from __future__ import annotations
 from struct import Struct
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from orchestrator.store.batch import Damaged
+from orchestrator.store.batch import BatchDamaged
 
 if TYPE_CHECKING:
     import numpy as np
@@ -27,7 +27,7 @@ MAX_FRAMES_AT_ONCE = 2_048
 """The most WAL frames whose checksums are computed at once: some 16 MB of words."""
 
 
-class Tail(NamedTuple):
+class WalTail(NamedTuple):
     """What follows the last complete transaction. If ``frames`` is 0, nothing does."""
 
     transactions: int
@@ -36,31 +36,31 @@ class Tail(NamedTuple):
     bytes: int
 
 
-def inspect(data: bytes | memoryview) -> Tail:
-    """Reads a write-ahead log. Raises ``Damaged`` if SQLite would discard something that was synced."""
+def inspect_wal(data: bytes | memoryview) -> WalTail:
+    """Reads a write-ahead log. Raises ``BatchDamaged`` if SQLite would discard something that was synced."""
     used = len(bytes(data).rstrip(b"\0"))
     if len(data) <= _HEADER.size or not used:
-        return Tail(0, 0, 0)
-    magic, _, page, _, salt0, salt1, *seal = _HEADER.unpack_from(data)
+        return WalTail(0, 0, 0)
+    magic, _, page, _, salt0, salt1, *checksum = _HEADER.unpack_from(data)
     if magic | 1 != MAGIC | 1 or page < 512 or page & (page - 1):
-        raise Damaged("the write-ahead log's header", f"magic {MAGIC:08x}", f"{magic:08x}, pages of {page} bytes")
+        raise BatchDamaged("the write-ahead log's header", f"magic {MAGIC:08x}", f"{magic:08x}, pages of {page} bytes")
     import numpy as np
 
     # Skip the space that was reserved but never written, to save time: frames of zeros are invalid anyway.
     data = data[: max(used, _HEADER.size) + FRAME_HEADER_BYTES + page]
     words = np.dtype(">u4") if magic & 1 else np.dtype("<u4")
     header = np.frombuffer(data, words, 6).astype(np.uint32)
-    if [int(sum) for sum in _coefficients(6)[0] @ header] != seal:
-        raise Damaged("the write-ahead log's header", f"checksum {seal[0]:08x} {seal[1]:08x}", "another")
-    frames = _Frames(data, page, words)
-    ours = (frames.heads[:, 2] == salt0) & (frames.heads[:, 3] == salt1)
-    tail = _judge(frames, ours, ours & frames.sound(seal))
-    rest = bytes(data[_HEADER.size + len(ours) * frames.size :])
-    begun = rest[8:16] == bytes(data[16:24])
-    return Tail(tail.transactions, tail.frames + 1, tail.bytes + len(rest)) if begun else tail
+    if [int(sum) for sum in _checksum_matrices(6)[0] @ header] != checksum:
+        raise BatchDamaged("the write-ahead log's header", f"checksum {checksum[0]:08x} {checksum[1]:08x}", "another")
+    frames = _WalFrames(data, page, words)
+    same_salt = (frames.heads[:, 2] == salt0) & (frames.heads[:, 3] == salt1)
+    tail = _find_tail(frames, same_salt, same_salt & frames.verify_checksums(checksum))
+    rest = bytes(data[_HEADER.size + len(same_salt) * frames.size :])
+    has_partial_frame = rest[8:16] == bytes(data[16:24])
+    return WalTail(tail.transactions, tail.frames + 1, tail.bytes + len(rest)) if has_partial_frame else tail
 
 
-class _Frames:
+class _WalFrames:
     """The complete frames of a write-ahead log. A partial one at the end does not count."""
 
     def __init__(self, data: bytes | memoryview, page: int, words: np.dtype[Any]) -> None:
@@ -76,47 +76,47 @@ class _Frames:
         self._words = words
         self._count = (8 + page) // 4
 
-    def sound(self, seal: list[int]) -> np.ndarray[Any, np.dtype[np.bool_]]:
+    def verify_checksums(self, initial_checksum: list[int]) -> np.ndarray[Any, np.dtype[np.bool_]]:
         """For each frame, whether its checksum follows from its content and the checksum in the frame before it."""
         import numpy as np
 
-        of_words, of_seal = _coefficients(self._count)
+        word_matrix, carry_matrix = _checksum_matrices(self._count)
         written = self.heads[:, 4:6]
-        before = np.vstack([np.array([seal], np.uint32), written[:-1]])
-        found = np.empty_like(written)
+        before = np.vstack([np.array([initial_checksum], np.uint32), written[:-1]])
+        computed = np.empty_like(written)
         for start in range(0, len(written), MAX_FRAMES_AT_ONCE):
             part = self._raw[start : start + MAX_FRAMES_AT_ONCE]
             covered = np.hstack([part[:, :8], part[:, FRAME_HEADER_BYTES:]])
             content = np.ascontiguousarray(covered).view(self._words).astype(np.uint32)
-            found[start : start + len(part)] = content @ of_words.T
-        found += before @ of_seal.T
-        fits: np.ndarray[Any, np.dtype[np.bool_]] = np.all(found == written, axis=1)
-        return fits
+            computed[start : start + len(part)] = content @ word_matrix.T
+        computed += before @ carry_matrix.T
+        valid: np.ndarray[Any, np.dtype[np.bool_]] = np.all(computed == written, axis=1)
+        return valid
 
 
-def _judge(frames: _Frames, ours: np.ndarray[Any, Any], sound: np.ndarray[Any, Any]) -> Tail:
-    """Finds where SQLite stops reading. Raises ``Damaged`` if more than one transaction follows."""
+def _find_tail(frames: _WalFrames, same_salt: np.ndarray[Any, Any], valid: np.ndarray[Any, Any]) -> WalTail:
+    """Finds where SQLite stops reading. Raises ``BatchDamaged`` if more than one transaction follows."""
     import numpy as np
 
-    bad = np.flatnonzero(~sound)
-    end = int(bad[0]) if len(bad) else len(sound)
+    bad = np.flatnonzero(~valid)
+    end = int(bad[0]) if len(bad) else len(valid)
     commits = np.flatnonzero(frames.heads[:end, 1])
-    kept = int(commits[-1]) + 1 if len(commits) else 0
-    left = np.flatnonzero(ours[end:]) + end
-    if not len(left):
-        return Tail(len(commits), end - kept, (end - kept) * frames.size)
-    after = np.flatnonzero(sound[end:]) + end
-    whole = after[frames.heads[after, 1] != 0]
-    pages = frames.heads[np.concatenate([np.arange(kept, end), after]), 0]
-    if len(whole) and (int(left[-1]) > int(whole[0]) or len(np.unique(pages)) < len(pages)):
-        raise Damaged(
+    committed_frames = int(commits[-1]) + 1 if len(commits) else 0
+    later_frames = np.flatnonzero(same_salt[end:]) + end
+    if not len(later_frames):
+        return WalTail(len(commits), end - committed_frames, (end - committed_frames) * frames.size)
+    later_valid = np.flatnonzero(valid[end:]) + end
+    later_commits = later_valid[frames.heads[later_valid, 1] != 0]
+    pages = frames.heads[np.concatenate([np.arange(committed_frames, end), later_valid]), 0]
+    if len(later_commits) and (int(later_frames[-1]) > int(later_commits[0]) or len(np.unique(pages)) < len(pages)):
+        raise BatchDamaged(
             f"frame {end + 1} of the write-ahead log", "its checksum", "another, and whole transactions after it"
         )
-    last = int(left[-1]) + 1
-    return Tail(len(commits), last - kept, (last - kept) * frames.size)
+    last = int(later_frames[-1]) + 1
+    return WalTail(len(commits), last - committed_frames, (last - committed_frames) * frames.size)
 
 
-def _coefficients(count: int) -> tuple[np.ndarray[Any, np.dtype[np.uint32]], np.ndarray[Any, np.dtype[np.uint32]]]:
+def _checksum_matrices(count: int) -> tuple[np.ndarray[Any, np.dtype[np.uint32]], np.ndarray[Any, np.dtype[np.uint32]]]:
     """The checksum of ``count`` words as two matrices: one for the words, one for the checksum to continue."""
     import numpy as np
 

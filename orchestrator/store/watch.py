@@ -12,10 +12,10 @@ from collections import deque
 from collections.abc import Callable, Iterable
 
 from actors import Ref
-from orchestrator.store.audience import Audience, Audiences, Filter
-from orchestrator.store.history import Record
-from orchestrator.store.protocol import Changes, Event, Refusal, Watch, WatchEnded, WatchFrame, encoded_events
-from orchestrator.store.views import View
+from orchestrator.store.audience import WatcherGroup, WatcherGroupIndex, WatchFilter
+from orchestrator.store.history import ChangeRecord
+from orchestrator.store.protocol import Changes, Event, Refusal, Watch, WatchEnded, WatchFrame, encode_events
+from orchestrator.store.views import RecordEvents
 
 MAX_BUFFERED_EVENTS = 16_384
 """The most events that may wait for one watcher's credit.
@@ -27,19 +27,19 @@ MAX_FRAME_EVENTS = 1_024
 MAX_FRAME_BYTES = 4 << 20
 """The maximum total size of the values in one frame. A larger event is sent alone."""
 
-AGAIN_SECONDS = 0.05
+RETRY_SECONDS = 0.05
 """The delay before a frame that was not accepted is sent again. It doubles with each further failure."""
-MAX_AGAIN_SECONDS = 1.6
+MAX_RETRY_SECONDS = 1.6
 
-Send = Callable[[Ref[WatchFrame], Changes | WatchEnded], bool]
+SendFrame = Callable[[Ref[WatchFrame], Changes | WatchEnded], bool]
 """Delivers a frame without waiting. Returns False if the subscriber's mailbox did not accept it."""
 
-NOTHING = encoded_events([])
+NO_EVENTS = encode_events([])
 """The events of a progress frame: none."""
 
 
-def by_mail(subscriber: Ref[WatchFrame], message: Changes | WatchEnded) -> bool:
-    """The ``Send`` of a store. ``Changes`` are handed over without a copy: all receivers share the same bytes."""
+def send_to_mailbox(subscriber: Ref[WatchFrame], message: Changes | WatchEnded) -> bool:
+    """The ``SendFrame`` of a store. ``Changes`` are handed over without a copy: all receivers share the same bytes."""
     return subscriber.hand(message) if isinstance(message, Changes) else subscriber.tell_nowait(message)
 
 
@@ -47,9 +47,10 @@ class Watcher:
     """One watch and the events that wait for it."""
 
     __slots__ = (
-        "audience",
+        "buffered",
         "credit",
         "end",
+        "group",
         "idle",
         "number",
         "progress",
@@ -57,7 +58,6 @@ class Watcher:
         "revision",
         "subscriber",
         "tag",
-        "waiting",
     )
 
     def __init__(self, number: int, watch: Watch, revision: int) -> None:
@@ -70,58 +70,59 @@ class Watcher:
         self.idle = True
         """Whether nothing was sent since the last round of progress frames."""
         self.revision = revision
-        """All events up to this revision were sent or are in ``waiting``."""
-        self.waiting: deque[Event] | None = None
+        """All events up to this revision were sent or are in ``buffered``."""
+        self.buffered: deque[Event] | None = None
         """The events that are not sent yet. None instead of an empty deque, which would take a kilobyte."""
-        self.audience: Audience[Watcher] | None = None
+        self.group: WatcherGroup[Watcher] | None = None
         self.end: WatchEnded | None = None
         """The final message, if the subscriber's mailbox has not accepted it yet."""
 
     def wants_progress(self, revision: int) -> bool:
         """Whether to send an empty frame for the store's ``revision``, now that no event waits."""
-        news = self.repeats or self.revision != revision
-        return self.progress and self.idle and news and self.credit > 0
+        is_new = self.repeats or self.revision != revision
+        return self.progress and self.idle and is_new and self.credit > 0
 
 
-class Watches:
-    """All watches of a store. ``again`` must arrange a call of ``retry`` after the given number of seconds."""
+class WatchRegistry:
+    """All watches of a store. ``schedule_retry`` must arrange a call of ``retry_stalled`` after the given number of
+    seconds."""
 
-    def __init__(self, send: Send, again: Callable[[float], None]) -> None:
+    def __init__(self, send: SendFrame, schedule_retry: Callable[[float], None]) -> None:
         self._send = send
-        self._again = again
-        self._again_seconds = AGAIN_SECONDS
+        self._schedule_retry = schedule_retry
+        self._retry_seconds = RETRY_SECONDS
         # The watchers that did not accept a frame, by number.
         self._stalled: dict[int, Watcher] = {}
-        self._audiences: Audiences[Watcher] = Audiences()
+        self._groups: WatcherGroupIndex[Watcher] = WatcherGroupIndex()
         self._watchers: dict[int, Watcher] = {}
-        self._numbers = 0
+        self._last_number = 0
 
     def __len__(self) -> int:
         return len(self._watchers)
 
-    def open(self, watch: Watch, revision: int, missed: Iterable[Record]) -> int:
+    def open(self, watch: Watch, revision: int, missed: Iterable[ChangeRecord]) -> int:
         """Begins a watch at the store's ``revision``. ``missed``: the earlier records that it asks for."""
-        self._numbers += 1
-        number = self._numbers
+        self._last_number += 1
+        number = self._last_number
         watcher = self._watchers[number] = Watcher(number, watch, revision)
         prefix = "" if watch.key else watch.prefix
-        filter = Filter(prefix, watch.key, tuple(sorted(watch.fields.items())), watch.previous)
-        watcher.audience = self._audiences.join(filter, number, watcher)
+        filter = WatchFilter(prefix, watch.key, tuple(sorted(watch.fields.items())), watch.previous)
+        watcher.group = self._groups.join(filter, number, watcher)
         for record in missed:
             key = record.value.key
             if key == watch.key or (not watch.key and key.startswith(prefix)):
-                event = View(record).event(watch.fields, watch.previous)
+                event = RecordEvents(record).event_for_filter(watch.fields, watch.previous)
                 if event is not None:
-                    self._wait(watcher, [event])
-        self._drain(watcher)
+                    self._buffer_events(watcher, [event])
+        self._flush_buffered(watcher)
         return number
 
     def close(self, number: int) -> None:
         """Removes a watch. Nothing more is sent for it."""
         self._stalled.pop(number, None)
         watcher = self._watchers.pop(number, None)
-        if watcher is not None and watcher.audience is not None:
-            self._audiences.leave(watcher.audience, number)
+        if watcher is not None and watcher.group is not None:
+            self._groups.leave(watcher.group, number)
 
     def close_subscriber(self, subscriber: Ref[WatchFrame]) -> None:
         """Removes the watches of a subscriber that has died."""
@@ -131,132 +132,137 @@ class Watches:
 
     def end_all(self, reason: Refusal, message: str) -> None:
         for watcher in list(self._watchers.values()):
-            self._end(watcher, reason, message)
+            self._end_watch(watcher, reason, message)
 
-    def credit(self, number: int, frames: int, revision: int) -> None:
+    def add_credit(self, number: int, frames: int, revision: int) -> None:
         """Adds to the credit of a watcher. 0 requests a progress frame for the store's ``revision``."""
         watcher = self._watchers.get(number)
         if watcher is None:
             return
         watcher.credit += frames
-        if frames == 0 and not watcher.waiting and watcher.credit > 0:
-            self._frame(watcher, NOTHING, revision)
-        self._drain(watcher)
+        if frames == 0 and not watcher.buffered and watcher.credit > 0:
+            self._send_frame(watcher, NO_EVENTS, revision)
+        self._flush_buffered(watcher)
 
-    def publish(self, records: list[Record], revision: int) -> None:
+    def publish(self, records: list[ChangeRecord], revision: int) -> None:
         """Sends the changes of one commit to the watchers."""
-        found: dict[Filter, tuple[Audience[Watcher], list[Event]]] = {}
+        events_by_filter: dict[WatchFilter, tuple[WatcherGroup[Watcher], list[Event]]] = {}
         for record in records:
-            view = View(record)
-            for audience in self._audiences.find(record):
-                event = view.event(audience.wanted, audience.filter.previous)
+            record_events = RecordEvents(record)
+            for group in self._groups.find(record):
+                event = record_events.event_for_filter(group.required_fields, group.filter.previous)
                 if event is not None:
-                    entry = found.get(audience.filter)
+                    entry = events_by_filter.get(group.filter)
                     if entry is None:
-                        entry = found[audience.filter] = (audience, [])
+                        entry = events_by_filter[group.filter] = (group, [])
                     entry[1].append(event)
-        for audience, events in found.values():
-            self._tell(audience, events, revision)
+        for group, events in events_by_filter.values():
+            self._send_to_group(group, events, revision)
 
-    def advance(self, revision: int) -> None:
+    def send_progress(self, revision: int) -> None:
         """Sends a progress frame to each watcher that wants them and was sent nothing since the last round."""
         for watcher in list(self._watchers.values()):
-            if watcher.waiting:
-                self._drain(watcher)
+            if watcher.buffered:
+                self._flush_buffered(watcher)
             elif watcher.wants_progress(revision):
                 watcher.revision = revision
-                self._frame(watcher, NOTHING, revision)
+                self._send_frame(watcher, NO_EVENTS, revision)
             watcher.idle = True
 
-    def retry(self) -> None:
+    def retry_stalled(self) -> None:
         """Resends the frames and final messages that the subscribers' mailboxes did not accept."""
         stalled, self._stalled = self._stalled, {}
-        self._again_seconds = min(2 * self._again_seconds, MAX_AGAIN_SECONDS)
+        self._retry_seconds = min(2 * self._retry_seconds, MAX_RETRY_SECONDS)
         for watcher in stalled.values():
             if watcher.end is not None:
-                self._say_end(watcher, watcher.end)
+                self._send_watch_ended(watcher, watcher.end)
             else:
-                self._drain(watcher)
+                self._flush_buffered(watcher)
         if not self._stalled:
-            self._again_seconds = AGAIN_SECONDS
+            self._retry_seconds = RETRY_SECONDS
 
-    def _tell(self, audience: Audience[Watcher], events: list[Event], revision: int) -> None:
-        small = len(events) <= MAX_FRAME_EVENTS and _parts_bytes(events) <= MAX_FRAME_BYTES
-        shared = encoded_events(events) if small else NOTHING
-        for watcher in list(audience.members.values()):
+    def _send_to_group(self, group: WatcherGroup[Watcher], events: list[Event], revision: int) -> None:
+        fits_one_frame = len(events) <= MAX_FRAME_EVENTS and _total_event_bytes(events) <= MAX_FRAME_BYTES
+        shared = encode_events(events) if fits_one_frame else NO_EVENTS
+        for watcher in list(group.members.values()):
             watcher.revision = revision
-            if small and not watcher.waiting and watcher.credit > 0 and self._frame(watcher, shared, revision):
+            if (
+                fits_one_frame
+                and not watcher.buffered
+                and watcher.credit > 0
+                and self._send_frame(watcher, shared, revision)
+            ):
                 continue
-            self._wait(watcher, events)
-            self._drain(watcher)
+            self._buffer_events(watcher, events)
+            self._flush_buffered(watcher)
 
-    def _wait(self, watcher: Watcher, events: list[Event]) -> None:
-        if watcher.waiting is None:
-            watcher.waiting = deque(events)
+    def _buffer_events(self, watcher: Watcher, events: list[Event]) -> None:
+        if watcher.buffered is None:
+            watcher.buffered = deque(events)
         else:
-            watcher.waiting.extend(events)
+            watcher.buffered.extend(events)
 
-    def _drain(self, watcher: Watcher) -> None:
+    def _flush_buffered(self, watcher: Watcher) -> None:
         """Sends waiting events as far as the credit allows."""
-        waiting = watcher.waiting
-        if waiting is None:
+        buffered = watcher.buffered
+        if buffered is None:
             return
-        while waiting and watcher.credit > 0:
-            events = _next_frame(waiting)
-            revision = _frame_revision(events, waiting, watcher.revision)
-            if not self._frame(watcher, encoded_events(events), revision):
-                waiting.extendleft(reversed(events))
-                self._stall(watcher)
+        while buffered and watcher.credit > 0:
+            events = _pop_frame_events(buffered)
+            revision = _frame_revision(events, buffered, watcher.revision)
+            if not self._send_frame(watcher, encode_events(events), revision):
+                buffered.extendleft(reversed(events))
+                self._mark_stalled(watcher)
                 break
-        if not waiting:
-            watcher.waiting = None
-        elif len(waiting) > MAX_BUFFERED_EVENTS:
-            message = f"{len(waiting)} events wait for credit, {MAX_BUFFERED_EVENTS} may: resume from the last frame"
-            self._end(watcher, Refusal.SLOW, message)
+        if not buffered:
+            watcher.buffered = None
+        elif len(buffered) > MAX_BUFFERED_EVENTS:
+            message = f"{len(buffered)} events wait for credit, {MAX_BUFFERED_EVENTS} may: resume from the last frame"
+            self._end_watch(watcher, Refusal.SLOW, message)
 
-    def _frame(self, watcher: Watcher, encoded: memoryview, revision: int) -> bool:
+    def _send_frame(self, watcher: Watcher, encoded: memoryview, revision: int) -> bool:
         if not self._send(watcher.subscriber, Changes(watcher.number, watcher.tag, revision, encoded)):
             return False
         watcher.credit -= 1
         watcher.idle = False
         return True
 
-    def _end(self, watcher: Watcher, reason: Refusal, message: str) -> None:
+    def _end_watch(self, watcher: Watcher, reason: Refusal, message: str) -> None:
         self.close(watcher.number)
-        self._say_end(watcher, WatchEnded(watcher.number, watcher.tag, reason, message))
+        self._send_watch_ended(watcher, WatchEnded(watcher.number, watcher.tag, reason, message))
 
-    def _say_end(self, watcher: Watcher, end: WatchEnded) -> None:
+    def _send_watch_ended(self, watcher: Watcher, end: WatchEnded) -> None:
         if not self._send(watcher.subscriber, end):
             watcher.end = end
-            self._stall(watcher)
+            self._mark_stalled(watcher)
 
-    def _stall(self, watcher: Watcher) -> None:
+    def _mark_stalled(self, watcher: Watcher) -> None:
         if not self._stalled:
-            self._again(self._again_seconds)
+            self._schedule_retry(self._retry_seconds)
         self._stalled[watcher.number] = watcher
 
 
-def _next_frame(waiting: deque[Event]) -> list[Event]:
-    """Removes the first events from ``waiting``: as many as a frame may hold, at least one."""
+def _pop_frame_events(buffered: deque[Event]) -> list[Event]:
+    """Removes the first events from ``buffered``: as many as a frame may hold, at least one."""
     events: list[Event] = []
     size = 0
-    while waiting and len(events) < MAX_FRAME_EVENTS:
-        size += _event_bytes(waiting[0])
+    while buffered and len(events) < MAX_FRAME_EVENTS:
+        size += _event_bytes(buffered[0])
         if events and size > MAX_FRAME_BYTES:
             break
-        events.append(waiting.popleft())
+        events.append(buffered.popleft())
     return events
 
 
-def _frame_revision(events: list[Event], waiting: deque[Event], revision: int) -> int:
+def _frame_revision(events: list[Event], buffered: deque[Event], revision: int) -> int:
     """The revision up to which a frame is complete. The events of a transaction may be split between two frames."""
-    if not waiting:
+    if not buffered:
         return revision
     last = events[-1].value.mod_revision
-    return last - 1 if waiting[0].value.mod_revision == last else last
+    return last - 1 if buffered[0].value.mod_revision == last else last
 
 
-def _parts_bytes(events: list[Event]) -> int:
+def _total_event_bytes(events: list[Event]) -> int:
     return sum(map(_event_bytes, events))
 
 

@@ -11,7 +11,7 @@ import os
 from struct import Struct
 from zlib import crc32
 
-_MARK = Struct("<QI")
+_LAYOUT = Struct("<QI")
 """The file's layout: a row number and its checksum. They fit into one disk sector, so a write cannot be torn."""
 
 
@@ -28,12 +28,12 @@ class Watermark:
             self._map = mmap.mmap(descriptor, mmap.PAGESIZE)
         finally:
             os.close(descriptor)
-        row, seal = _MARK.unpack_from(self._map)
-        return row if _seal(row) == seal else 0
+        row, checksum = _LAYOUT.unpack_from(self._map)
+        return row if _row_checksum(row) == checksum else 0
 
     def set(self, row: int) -> None:
         if self._map is not None:
-            _MARK.pack_into(self._map, 0, row, _seal(row))
+            _LAYOUT.pack_into(self._map, 0, row, _row_checksum(row))
 
     def close(self) -> None:
         """Closes the file. Safe to call twice."""
@@ -42,5 +42,5 @@ class Watermark:
             self._map = None
 
 
-def _seal(row: int) -> int:
+def _row_checksum(row: int) -> int:
     return crc32(row.to_bytes(8, "little"))

@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import msgspec
 
-from orchestrator.raft.messages import Wire as RaftWire
+from orchestrator.raft.messages import PeerMessage as RaftWire
 
 
-class Forward(msgspec.Struct, frozen=True, array_like=True, tag=32):
+class ForwardProposal(msgspec.Struct, frozen=True, array_like=True, tag=32):
     """Asks the leader to propose this encoded command.
 
     ``since``: no log entry up to this index contains it; -1: unknown, or it has no request id.
@@ -25,7 +25,7 @@ class Forward(msgspec.Struct, frozen=True, array_like=True, tag=32):
     since: int = -1
 
 
-class Placed(msgspec.Struct, frozen=True, array_like=True, tag=33):
+class ForwardReply(msgspec.Struct, frozen=True, array_like=True, tag=33):
     """The command is in the leader's log at ``index``.
 
     ``index`` 0: it was not accepted, for instance because the sender does not lead. -1: it never will be, because an
@@ -39,7 +39,7 @@ class Placed(msgspec.Struct, frozen=True, array_like=True, tag=33):
     term: int
 
 
-class Confirm(msgspec.Struct, frozen=True, array_like=True, tag=34):
+class ReadIndexRequest(msgspec.Struct, frozen=True, array_like=True, tag=34):
     """Asks the leader for the read index of the reads requested so far. If ``lease`` is set, also renews that lease."""
 
     sender: int
@@ -48,8 +48,11 @@ class Confirm(msgspec.Struct, frozen=True, array_like=True, tag=34):
     lease: int = 0
 
 
-class Confirmed(msgspec.Struct, frozen=True, array_like=True, tag=35):
-    """``index`` -1: the sender does not lead. ``ttl_milliseconds``: of the renewed lease; 0: no such lease."""
+class ReadIndexReply(msgspec.Struct, frozen=True, array_like=True, tag=35):
+    """The reply to a ``ReadIndexRequest``.
+
+    ``index`` is -1 if the sender does not lead. ``ttl_milliseconds`` is that of the renewed lease; 0: no such lease.
+    """
 
     sender: int
     to: int
@@ -58,8 +61,8 @@ class Confirmed(msgspec.Struct, frozen=True, array_like=True, tag=35):
     ttl_milliseconds: int = 0
 
 
-Wire = RaftWire | Forward | Placed | Confirm | Confirmed
+MemberMessage = RaftWire | ForwardProposal | ForwardReply | ReadIndexRequest | ReadIndexReply
 
 encode_wire = msgspec.msgpack.Encoder().encode
-decode_wire = msgspec.msgpack.Decoder(Wire).decode
+decode_wire = msgspec.msgpack.Decoder(MemberMessage).decode
 """Decodes a message from another member. Raises ``msgspec.MsgspecError`` for bytes that no version of Podium sent."""

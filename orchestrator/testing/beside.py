@@ -14,12 +14,12 @@ from typing import Any
 from orchestrator.embedding.blocking import BlockingCluster
 from orchestrator.embedding.verbs import ClusterVerbs
 
-Begin = Callable[[ClusterVerbs], Coroutine[Any, Any, None]]
-Run = Callable[[Begin], Any]
+ClusterTask = Callable[[ClusterVerbs], Coroutine[Any, Any, None]]
+TaskRunner = Callable[[ClusterTask], Any]
 """Runs a coroutine function on the cluster's loop. The result is an awaitable for an async test."""
-ADMISSION = "podium.example.com"
+WEBHOOK_CONFIGURATION_NAME = "podium.example.com"
 """The name of the webhook configurations that kopf maintains."""
-LOOK_SECONDS = 0.01
+POLL_SECONDS = 0.01
 QUIET_SECONDS = 86_400.0
 """kopf reopens a watch that is quiet for this long. Its default is 70 s, and it requests no bookmark events."""
 STOP_SECONDS = 10.0
@@ -27,10 +27,13 @@ STOP_SECONDS = 10.0
 
 
 class Beside:
-    """``beside.kopf("operator.py")`` runs an operator in the cluster's time, ``beside.command("./manager")`` any
-    program, in real time."""
+    """Runs the program under test beside the cluster.
 
-    def __init__(self, run: Run, folder: Path) -> None:
+    ``beside.kopf("operator.py")`` runs an operator in the cluster's time, ``beside.command("./manager")`` any program,
+    in real time.
+    """
+
+    def __init__(self, run: TaskRunner, folder: Path) -> None:
         self._run = run
         self._folder = folder
         self._commands: list[subprocess.Popen[bytes]] = []
@@ -42,16 +45,16 @@ class Beside:
         """
         file = self._folder / path
 
-        async def begin(cluster: ClusterVerbs) -> None:
-            await operate(cluster, file if file.exists() else Path(path), dict(options))
+        async def start_operator(cluster: ClusterVerbs) -> None:
+            await run_operator(cluster, file if file.exists() else Path(path), dict(options))
 
-        return self._run(begin)
+        return self._run(start_operator)
 
-    def command(self, *words: str | Path, **environment: str) -> subprocess.Popen[bytes]:
+    def command(self, *arguments: str | Path, **environment: str) -> subprocess.Popen[bytes]:
         """Run a program with ``KUBECONFIG`` until the test ends. Its output is the test's."""
-        started = subprocess.Popen(words, env={**os.environ, **environment})
-        self._commands.append(started)
-        return started
+        process = subprocess.Popen(arguments, env={**os.environ, **environment})
+        self._commands.append(process)
+        return process
 
     def end(self) -> None:
         for command in self._commands:
@@ -64,29 +67,29 @@ class Beside:
                 command.wait()
 
 
-def runner(cluster: Any) -> Run:
+def make_task_runner(cluster: Any) -> TaskRunner:
     """Runs coroutines beside the cluster of a test: a blocking one, or one that starts when it is first used."""
     if isinstance(cluster, BlockingCluster):
         return lambda begin: cluster.call(begin(cluster.cluster))
 
-    async def run(begin: Begin) -> None:
+    async def run_task(begin: ClusterTask) -> None:
         await begin(await cluster.begin())
 
-    return run
+    return run_task
 
 
-async def operate(cluster: ClusterVerbs, path: Path, options: dict[str, Any]) -> None:
+async def run_operator(cluster: ClusterVerbs, path: Path, options: dict[str, Any]) -> None:
     """Run the operator in the file ``path`` beside ``cluster``. Raises its exception if it ends before it is ready."""
     import kopf
 
-    registry = handlers(path)
+    registry = load_kopf_handlers(path)
     settings = options.setdefault("settings", kopf.OperatorSettings())
     settings.watching.inactivity_timeout = QUIET_SECONDS
     settings.process.ultimate_exiting_timeout = None  # With a timeout, kopf would kill the test's process.
-    kinds = {each.reason.value for each in registry._webhooks.get_all_handlers()}
+    kinds = {handler.reason.value for handler in registry._webhook_servings.get_all_handlers()}
     if kinds:
         serving = cluster.webhooks()
-        settings.admission.managed = ADMISSION
+        settings.admission.managed = WEBHOOK_CONFIGURATION_NAME
         settings.admission.server = kopf.WebhookServer(
             addr=serving.host,
             port=serving.port,
@@ -103,26 +106,29 @@ async def operate(cluster: ClusterVerbs, path: Path, options: dict[str, Any]) ->
     while not ready.is_set():
         if not guest.running:
             await guest.stop()
-        await cluster.pause(LOOK_SECONDS)
+        await cluster.pause(POLL_SECONDS)
     for kind in sorted(kinds):
-        await cluster.wait(f"{kind}webhookconfigurations/{ADMISSION}", lambda found: bool(found and found.webhooks))
+        await cluster.wait(
+            f"{kind}webhookconfigurations/{WEBHOOK_CONFIGURATION_NAME}",
+            lambda configuration: bool(configuration and configuration.webhooks),
+        )
 
 
-def handlers(path: Path) -> Any:
+def load_kopf_handlers(path: Path) -> Any:
     """The handlers that the file ``path`` registers with kopf, in a registry of their own."""
     import kopf
 
-    usual, own = kopf.get_default_registry(), kopf.OperatorRegistry()
-    kopf.on.login(registry=own)(kopf.login_with_kubeconfig)
-    kopf.set_default_registry(own)
+    default_registry, registry = kopf.get_default_registry(), kopf.OperatorRegistry()
+    kopf.on.login(registry=registry)(kopf.login_with_kubeconfig)
+    kopf.set_default_registry(registry)
     try:
-        load(path)
+        import_file(path)
     finally:
-        kopf.set_default_registry(usual)
-    return own
+        kopf.set_default_registry(default_registry)
+    return registry
 
 
-def load(path: Path) -> None:
+def import_file(path: Path) -> None:
     """Import the file ``path`` anew. It may import its neighbours."""
     folder = str(path.resolve().parent)
     if folder not in sys.path:

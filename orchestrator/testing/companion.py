@@ -9,27 +9,28 @@ import threading
 from collections.abc import Callable, Mapping, MutableMapping
 from typing import TYPE_CHECKING, Any
 
-from orchestrator.composition.entrance import Entrance
+from orchestrator.composition.entrance import EarlyListener
 
 if TYPE_CHECKING:
     from orchestrator.embedding.blocking import BlockingCluster
 
 
-class Companion:
-    """Starts a cluster with ``options`` behind ``entrance``. ``failed`` is called if that fails; ``failure`` says why.
+class BackgroundCluster:
+    """Starts a cluster with ``options`` behind ``listener``. ``on_failure`` is called if that fails; ``failure`` says
+    why.
 
     ``started`` is set in either case.
     """
 
-    def __init__(self, entrance: Entrance, options: Mapping[str, Any], *, failed: Callable[[], None]) -> None:
+    def __init__(self, listener: EarlyListener, options: Mapping[str, Any], *, on_failure: Callable[[], None]) -> None:
         self.failure = ""
         self.started = threading.Event()
-        self._options = {**options, "serve": entrance}
-        self._failed = failed
+        self._options = {**options, "serve": listener}
+        self._on_failure = on_failure
         self._cluster: BlockingCluster | None = None
-        threading.Thread(target=self._start, name="podium test", daemon=True).start()
+        threading.Thread(target=self._start_cluster, name="podium test", daemon=True).start()
 
-    def _start(self) -> None:
+    def _start_cluster(self) -> None:
         try:
             log_errors_only()
             from orchestrator.embedding import Cluster
@@ -38,7 +39,7 @@ class Companion:
             cluster = Cluster.start(**self._options)
         except Exception as error:  # Report every kind of error, or the command would wait for ever.
             self.failure = f"{type(error).__name__}: {error}"
-            self._failed()
+            self._on_failure()
             return
         finally:
             self.started.set()
@@ -48,29 +49,29 @@ class Companion:
 
     def report(self) -> list[tuple[str, str]]:
         """The cluster's state as pairs of title and text; empty if no client has used the cluster."""
-        door = self._cluster.cluster.door if self._cluster else None
-        if self._cluster is None or door is None or not door.requests:
+        server = self._cluster.cluster.door if self._cluster else None
+        if self._cluster is None or server is None or not server.requests:
             return []
-        from orchestrator.testing.failure import overview
+        from orchestrator.testing.failure import build_overview
 
-        return self._cluster.call(overview(self._cluster.cluster))  # type: ignore[arg-type]
+        return self._cluster.call(build_overview(self._cluster.cluster))  # type: ignore[arg-type]
 
 
 def log_errors_only() -> None:
     """Keep the output of the command free of what the cluster logs about itself."""
-    from orchestrator.daemon.process import plain_logs
+    from orchestrator.daemon.process import configure_logging
 
-    plain_logs()  # Call this before importing structlog: it keeps structlog from importing rich.
+    configure_logging()  # Call this before importing structlog: it keeps structlog from importing rich.
     import logging
 
     import structlog
 
-    def without_kills(logger: Any, method: str, event: MutableMapping[str, Any]) -> MutableMapping[str, Any]:
+    def drop_kill_events(logger: Any, method: str, event: MutableMapping[str, Any]) -> MutableMapping[str, Any]:
         if event.get("reason") == "killed":  # An injected fault killed the actor.
             raise structlog.DropEvent
         return event
 
     structlog.configure(
-        processors=[without_kills, *structlog.get_config()["processors"]],
+        processors=[drop_kill_events, *structlog.get_config()["processors"]],
         wrapper_class=structlog.make_filtering_bound_logger(logging.ERROR),
     )

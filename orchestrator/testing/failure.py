@@ -6,15 +6,15 @@ from collections.abc import AsyncIterator
 from itertools import pairwise
 from typing import Any
 
-from orchestrator.apimachinery.differences import differences
-from orchestrator.apimachinery.encoded import Object, join
+from orchestrator.apimachinery.differences import describe_differences
+from orchestrator.apimachinery.encoded import Object, decode_parts
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import EVENTS, NODES, PODS
 from orchestrator.embedding.cluster import Cluster
-from orchestrator.embedding.reference import built_in, title_of_key
-from orchestrator.embedding.unmet import Unmet, phase, troubled_pods, why_not_ready
-from orchestrator.kubelet.runtime.runtime import LogOptions, State
-from orchestrator.store.protocol import Changed, Parts
+from orchestrator.embedding.reference import find_builtin_kind, title_of_key
+from orchestrator.embedding.unmet import Unmet, display_phase, explain_unready_pod, unready_pods
+from orchestrator.kubelet.runtime.runtime import LogOptions, RunState
+from orchestrator.store.protocol import GetRecentValues, Parts
 
 MAX_EVENTS = 15
 MAX_PODS = 10
@@ -27,49 +27,51 @@ MAX_LINES = 8
 """The maximum number of lines shown for one change of an object. The status of a Deployment has a dozen fields."""
 
 
-async def overview(cluster: Cluster) -> list[tuple[str, str]]:
+async def build_overview(cluster: Cluster) -> list[tuple[str, str]]:
     """The state of the cluster, as titled sections."""
-    found = [
-        ("cluster", await _summary(cluster)),
-        ("pods that are not ready", await _troubled(cluster)),
-        ("logs of failed containers", "\n".join([line async for line in _logs(cluster)])),
+    sections = [
+        ("cluster", await _format_summary(cluster)),
+        ("pods that are not ready", await _format_unready_pods(cluster)),
+        ("logs of failed containers", "\n".join([line async for line in _iter_failed_container_logs(cluster)])),
         ("faults", "\n".join(cluster.suffered)),
-        ("requests that failed", "\n".join(_failed_requests(cluster))),
-        ("events", await _events(cluster)),
+        ("requests that failed", "\n".join(_list_failed_requests(cluster))),
+        ("events", await _format_events(cluster)),
     ]
-    return [(title, text) for title, text in found if text]
+    return [(title, text) for title, text in sections if text]
 
 
-async def sections(cluster: Cluster, failure: BaseException) -> list[tuple[str, str]]:
+async def build_report_sections(cluster: Cluster, failure: BaseException) -> list[tuple[str, str]]:
     """The titles and texts of the report's sections."""
-    found = await overview(cluster)
+    sections = await build_overview(cluster)
     if isinstance(failure, Unmet) and failure.last is not None:
-        found.append((f"changes of {failure.what}", await _changes(cluster, failure)))
-        found.append(("causes", _causes(failure)))
-    return [(title, text) for title, text in found if text]
+        sections.append((f"changes of {failure.what}", await _format_changes(cluster, failure)))
+        sections.append(("causes", _format_causes(failure)))
+    return [(title, text) for title, text in sections if text]
 
 
-async def _summary(cluster: Cluster) -> str:
+async def _format_summary(cluster: Cluster) -> str:
     nodes = (await cluster.client.list(NODES)).objects()
     pods = (await cluster.client.list(PODS)).objects()
     counts: dict[str, int] = {}
     for pod in pods:
-        counts[phase(pod)] = counts.get(phase(pod), 0) + 1
-    off = ", ".join(sorted(cluster.off))
+        counts[display_phase(pod)] = counts.get(display_phase(pod), 0) + 1
+    powered_off = ", ".join(sorted(cluster.off))
     lines = [
-        f"{cluster.age():.1f} s of its time; nodes {len(nodes)}" + (f", without power {off}" if off else ""),
+        f"{cluster.age():.1f} s of its time; nodes {len(nodes)}"
+        + (f", without power {powered_off}" if powered_off else ""),
         "pods " + (", ".join(f"{number} {name}" for name, number in sorted(counts.items())) or "none"),
     ]
     return "\n".join(lines)
 
 
-async def _troubled(cluster: Cluster) -> str:
+async def _format_unready_pods(cluster: Cluster) -> str:
     """A line for each of the first pods that are not ready, with the reason."""
     nodes = (await cluster.client.list(NODES)).objects()
     pods = (await cluster.client.list(PODS)).objects()
-    troubled = troubled_pods(pods)
+    troubled = unready_pods(pods)
     lines = [
-        f"{pod['metadata']['namespace']}/{pod['metadata']['name']}  {phase(pod)}  {why_not_ready(pod, nodes, pods)}"
+        f"{pod['metadata']['namespace']}/{pod['metadata']['name']}  {display_phase(pod)} "
+        f" {explain_unready_pod(pod, nodes, pods)}"
         for pod in troubled[:MAX_PODS]
     ]
     if len(troubled) > MAX_PODS:
@@ -77,55 +79,55 @@ async def _troubled(cluster: Cluster) -> str:
     return "\n".join(lines)
 
 
-async def _logs(cluster: Cluster) -> AsyncIterator[str]:
+async def _iter_failed_container_logs(cluster: Cluster) -> AsyncIterator[str]:
     """The last lines of simulated containers that ended with an error, newest first."""
-    found = [
+    failed = [
         (container.finished_at, runtime, pod, container)
         for runtime in cluster.node_factory.simulated.values()
-        for pod in runtime.held()
+        for pod in runtime.pods_nowait()
         for container in pod.containers
-        if container.state is State.EXITED and container.exit_code
+        if container.state is RunState.EXITED and container.exit_code
     ]
-    found.sort(key=lambda one: one[0], reverse=True)
-    for _, runtime, pod, container in found[:MAX_LOGS]:
+    failed.sort(key=lambda entry: entry[0], reverse=True)
+    for _, runtime, pod, container in failed[:MAX_LOGS]:
         yield f"{pod.namespace}/{pod.name}  container {container.name} ended with {container.exit_code}"
         async for data in runtime.logs(container.id, LogOptions(tail_lines=LOG_LINES)):
             for line in data.decode(errors="replace").splitlines():
                 yield f"  {line}"
 
 
-def _failed_requests(cluster: Cluster) -> list[str]:
-    """The latest requests of clients over HTTPS that were refused or got no answer."""
-    return [asked.line() for asked in cluster.asked() if asked.code >= 400 or not asked.code][-MAX_REQUESTS:]
+def _list_failed_requests(cluster: Cluster) -> list[str]:
+    """The latest requests of clients over HTTPS that were refused or got no response."""
+    return [request.line() for request in cluster.asked() if request.code >= 400 or not request.code][-MAX_REQUESTS:]
 
 
-async def _events(cluster: Cluster) -> str:
-    found = (await cluster.client.list(EVENTS)).objects()
-    found.sort(key=lambda event: int(event["metadata"]["resourceVersion"]))
-    return "\n".join(_event_line(cluster, event) for event in found[-MAX_EVENTS:])
+async def _format_events(cluster: Cluster) -> str:
+    events = (await cluster.client.list(EVENTS)).objects()
+    events.sort(key=lambda event: int(event["metadata"]["resourceVersion"]))
+    return "\n".join(_format_event(cluster, event) for event in events[-MAX_EVENTS:])
 
 
-def _event_line(cluster: Cluster, event: Object) -> str:
-    about = event.get("involvedObject") or {}
-    seen = event.get("lastTimestamp") or event.get("eventTime") or event["metadata"].get("creationTimestamp")
-    age = cluster.system.clock.time() - parse_time(seen) if seen else 0.0
-    name = f"{str(about.get('kind')).lower()}/{about.get('name')}"
+def _format_event(cluster: Cluster, event: Object) -> str:
+    involved = event.get("involvedObject") or {}
+    timestamp = event.get("lastTimestamp") or event.get("eventTime") or event["metadata"].get("creationTimestamp")
+    age = cluster.system.clock.time() - parse_time(timestamp) if timestamp else 0.0
+    name = f"{str(involved.get('kind')).lower()}/{involved.get('name')}"
     return f"{age:6.0f} s ago  {event.get('type', '')}  {event.get('reason', '')}  {name}: {event.get('message', '')}"
 
 
-async def _changes(cluster: Cluster, failure: Unmet) -> str:
+async def _format_changes(cluster: Cluster, failure: Unmet) -> str:
     """The latest changes of the object that the test waited for, field by field."""
     last: Any = failure.last
-    kind = built_in(failure.what.partition("/")[0])
+    kind = find_builtin_kind(failure.what.partition("/")[0])
     if kind is None:
         return ""
     meta = last["metadata"]
-    place = f"{meta['namespace']}/" if kind.namespaced else ""
-    values = await cluster.store.ask(Changed(f"{kind.prefix}{place}{meta['name']}", MAX_CHANGES + 1))
-    objects = [(revision, _joined(revision, parts)) for revision, parts in values]
+    namespace_prefix = f"{meta['namespace']}/" if kind.namespaced else ""
+    values = await cluster.store.ask(GetRecentValues(f"{kind.prefix}{namespace_prefix}{meta['name']}", MAX_CHANGES + 1))
+    objects = [(revision, _join_parts(revision, parts)) for revision, parts in values]
     lines: list[str] = []
     for (_, before), (revision, after) in pairwise(objects):
-        changed = list(differences(before, after))
+        changed = list(describe_differences(before, after))
         lines.append(f"revision {revision}:")
         lines += [f"  {line}" for line in changed[:MAX_LINES]]
         if len(changed) > MAX_LINES:
@@ -133,12 +135,12 @@ async def _changes(cluster: Cluster, failure: Unmet) -> str:
     return "\n".join(lines)
 
 
-def _joined(revision: int, parts: Parts) -> Object:
+def _join_parts(revision: int, parts: Parts) -> Object:
     metadata, status, rest = parts
-    return join(metadata, status, rest, revision)
+    return decode_parts(metadata, status, rest, revision)
 
 
-def _causes(failure: Unmet) -> str:
+def _format_causes(failure: Unmet) -> str:
     steps = [*reversed(failure.evidence.steps), *reversed(failure.evidence.trigger)]
     return "\n".join(
         f"revision {step.revision}  {title_of_key(step.key)}{' deleted' if step.deleted else ''}  by {step.actor}"

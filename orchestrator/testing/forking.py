@@ -11,7 +11,7 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.apimachinery.encoded import Object, join
+from orchestrator.apimachinery.encoded import Object, decode_parts
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.meta import controller_of
 from orchestrator.apiserver.keys import split_key
@@ -19,90 +19,100 @@ from orchestrator.client.kinds import DEPLOYMENTS, PODS, REPLICASETS, STATEFULSE
 from orchestrator.embedding.verbs import ClusterVerbs
 from orchestrator.store.protocol import Value
 from orchestrator.testing.fork_devices import restore_allocations
-from orchestrator.testing.recorded import Skipped, clean, restore
+from orchestrator.testing.recorded import Skipped, restore, strip_generated_fields
 
-SCALED = ("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet")
-LATE = ("HorizontalPodAutoscaler", "PodDisruptionBudget")
+SCALED_KINDS = ("Deployment", "ReplicaSet", "ReplicationController", "StatefulSet")
+LATE_KINDS = ("HorizontalPodAutoscaler", "PodDisruptionBudget")
 """Kinds that are created last, because they refer to pods."""
-HASH, REVISION = "pod-template-hash", "controller-revision-hash"
+TEMPLATE_HASH_LABEL, REVISION_LABEL = "pod-template-hash", "controller-revision-hash"
 TOKEN_VOLUME = "kube-api-access-"
 """The name prefix of the token volume that the API server adds to each pod."""
-ENDED = ("Succeeded", "Failed")
-MADE_BY_A_COPY = ("componentstatuses", "controllerrevisions", "endpoints", "endpointslices", "events", "leases")
+TERMINAL_PHASES = ("Succeeded", "Failed")
+REGENERATED_RESOURCES = ("componentstatuses", "controllerrevisions", "endpoints", "endpointslices", "events", "leases")
 """Resources that the components of the copy maintain themselves."""
 OBJECT_PARTS = 3
 """The number of parts of an encoded object. Values with fewer parts are the server's internal records."""
 START_SECONDS = 30.0
 """How long restored pods may take to become ready, besides the delays of their probes."""
-LOOK_SECONDS = 5.0
+POLL_SECONDS = 5.0
 """Interval between checks of pods that start, or whose node has no power."""
 
 
-def objects_of(values: Iterable[Value]) -> list[Object]:
+def decode_store_objects(values: Iterable[Value]) -> list[Object]:
     """The objects among the values of a store, without those that a copy makes itself."""
-    wanted = (one for one in values if len(one.parts) == OBJECT_PARTS and split_key(one.key)[1] not in MADE_BY_A_COPY)
-    return [join(one.parts[0], one.parts[1], one.parts[2], one.mod_revision) for one in wanted]
+    object_values = (
+        value
+        for value in values
+        if len(value.parts) == OBJECT_PARTS and split_key(value.key)[1] not in REGENERATED_RESOURCES
+    )
+    return [decode_parts(value.parts[0], value.parts[1], value.parts[2], value.mod_revision) for value in object_values]
 
 
-async def let_pods_leave(cluster: ClusterVerbs, seconds: float) -> None:
+async def wait_for_evictions(cluster: ClusterVerbs, seconds: float) -> None:
     """Wait at most ``seconds`` for pods to leave powered-off nodes, which takes minutes without any write."""
 
-    def stays(pod: Object) -> bool:
-        here = pod["spec"].get("nodeName") in cluster.off and not _is_over({**pod, "kind": "Pod"})
-        return here and (_owner(pod) or {}).get("kind") != "DaemonSet"
+    def awaits_eviction(pod: Object) -> bool:
+        on_powered_off_node = pod["spec"].get("nodeName") in cluster.off and not _has_finished({**pod, "kind": "Pod"})
+        return on_powered_off_node and (_get_controller(pod) or {}).get("kind") != "DaemonSet"
 
     end = cluster.age() + seconds
-    while cluster.off and cluster.age() < end and any(map(stays, (await cluster.client.list(PODS)).objects())):
-        await cluster.advance(LOOK_SECONDS)
+    while (
+        cluster.off and cluster.age() < end and any(map(awaits_eviction, (await cluster.client.list(PODS)).objects()))
+    ):
+        await cluster.advance(POLL_SECONDS)
 
 
 async def restore_in_place(cluster: ClusterVerbs, dump: Iterable[Object]) -> list[Skipped]:
     """Restore the objects of a dump. Returns what was left out, and why."""
-    everything = [obj for obj in dump if not _is_over(obj)]
-    own = [obj for obj in everything if controller_of(obj["metadata"]) is None]
-    first = [_without_replicas(obj) for obj in own if obj["kind"] not in ("Pod", "ResourceSlice", *LATE)]
+    everything = [obj for obj in dump if not _has_finished(obj)]
+    unowned = [obj for obj in everything if controller_of(obj["metadata"]) is None]
+    first = [_without_replicas(obj) for obj in unowned if obj["kind"] not in ("Pod", "ResourceSlice", *LATE_KINDS)]
     skipped = await restore(cluster, first)
     await cluster.settle()
-    labels = await _labels(cluster)
+    labels = await _read_template_labels(cluster)
     # With 0 replicas these workloads would delete the restored pods.
-    for obj in (one for one in own if one["kind"] in SCALED):
+    for obj in (workload for workload in unowned if workload["kind"] in SCALED_KINDS):
         await cluster.delete(obj["kind"].lower(), obj["metadata"]["name"], namespace=obj["metadata"]["namespace"])
     await cluster.settle()
-    deployments = _deployments(obj for obj in everything if obj["kind"] == "ReplicaSet")
+    deployments = _map_replica_set_owners(obj for obj in everything if obj["kind"] == "ReplicaSet")
     pods = [obj for obj in everything if obj["kind"] == "Pod"]
     # Pending pods come last, or the scheduler would give them the room of the others.
-    for pod in sorted(pods, key=lambda one: not one["spec"].get("nodeName")):
-        made = placed(pod, labels, deployments)
-        if made is None:
+    for pod in sorted(pods, key=lambda pod: not pod["spec"].get("nodeName")):
+        copy = build_adoptable_pod(pod, labels, deployments)
+        if copy is None:
             continue
         try:
-            await cluster.client.create(PODS, made, made["metadata"]["namespace"])
-        except StatusError as refusal:
-            skipped.append(Skipped(f"Pod {_key(pod)}", str(refusal)))
+            await cluster.client.create(PODS, copy, copy["metadata"]["namespace"])
+        except StatusError as error:
+            skipped.append(Skipped(f"Pod {_object_key(pod)}", str(error)))
     skipped += await restore_allocations(cluster, (obj for obj in everything if obj["kind"] == "ResourceClaim"))
     slices = [_without_owners(obj) for obj in everything if obj["kind"] == "ResourceSlice"]
-    skipped += await restore(cluster, [*slices, *(obj for obj in own if obj["kind"] in (*SCALED, *LATE))])
+    skipped += await restore(
+        cluster, [*slices, *(obj for obj in unowned if obj["kind"] in (*SCALED_KINDS, *LATE_KINDS))]
+    )
     await cluster.settle()
-    await _until_as_ready(cluster, pods, deployments)
+    await _wait_for_original_readiness(cluster, pods, deployments)
     return skipped
 
 
-async def _until_as_ready(cluster: ClusterVerbs, pods: Sequence[Object], deployments: dict[str, str]) -> None:
+async def _wait_for_original_readiness(
+    cluster: ClusterVerbs, pods: Sequence[Object], deployments: dict[str, str]
+) -> None:
     """Waits until each workload has as many ready pods as in the original: probes and mounts take their time."""
-    wanted = picture(pods, deployments)
-    end = cluster.age() + START_SECONDS + max(map(_probe_delays, filter(_is_ready, pods)), default=0)
+    original = group_pods_by_workload(pods, deployments)
+    end = cluster.age() + START_SECONDS + max(map(_sum_probe_delays, filter(_is_ready, pods)), default=0)
     while cluster.age() < end:
-        found = await look(cluster)
-        if all(found[name].total >= workload.total for name, workload in wanted.items() if name in found):
+        current = await read_workload_pods(cluster)
+        if all(current[name].total >= workload.total for name, workload in original.items() if name in current):
             return
-        await cluster.advance(LOOK_SECONDS)
+        await cluster.advance(POLL_SECONDS)
         await cluster.settle()
 
 
-def _probe_delays(pod: Object) -> int:
+def _sum_probe_delays(pod: Object) -> int:
     """The longest time for which ``initialDelaySeconds`` can keep the pod from being ready."""
     containers = (*(pod["spec"].get("initContainers") or ()), *pod["spec"]["containers"])
-    probes = (one.get(kind) or {} for one in containers for kind in ("startupProbe", "readinessProbe"))
+    probes = (container.get(kind) or {} for container in containers for kind in ("startupProbe", "readinessProbe"))
     return sum(probe.get("initialDelaySeconds", 0) for probe in probes)
 
 
@@ -111,76 +121,92 @@ def _without_owners(obj: Object) -> Object:
     return {**obj, "metadata": {name: value for name, value in obj["metadata"].items() if name != "ownerReferences"}}
 
 
-def _is_over(obj: Object) -> bool:
+def _has_finished(obj: Object) -> bool:
     """Whether the object is a finished or terminating pod, or a finished Job. If restored, it would run again."""
     status = obj.get("status") or {}
     if obj["kind"] == "Pod":
-        return status.get("phase") in ENDED or bool(obj["metadata"].get("deletionTimestamp"))
-    done = ("Complete", "Failed")
-    return obj["kind"] == "Job" and any(one["type"] in done for one in status.get("conditions") or ())
+        return status.get("phase") in TERMINAL_PHASES or bool(obj["metadata"].get("deletionTimestamp"))
+    final_conditions = ("Complete", "Failed")
+    return obj["kind"] == "Job" and any(
+        condition["type"] in final_conditions for condition in status.get("conditions") or ()
+    )
 
 
 def _without_replicas(obj: Object) -> Object:
-    return {**obj, "spec": {**obj["spec"], "replicas": 0}} if obj["kind"] in SCALED else obj
+    return {**obj, "spec": {**obj["spec"], "replicas": 0}} if obj["kind"] in SCALED_KINDS else obj
 
 
-def _key(obj: Object) -> str:
+def _object_key(obj: Object) -> str:
     return f"{obj['metadata'].get('namespace', '')}/{obj['metadata']['name']}"
 
 
-def _deployments(sets: Iterable[Object]) -> dict[str, str]:
+def _map_replica_set_owners(replica_sets: Iterable[Object]) -> dict[str, str]:
     """The Deployment of each ReplicaSet that has one."""
-    return {_key(one): owner["name"] for one in sets if (owner := _owner(one)) is not None}
+    return {
+        _object_key(replica_set): owner["name"]
+        for replica_set in replica_sets
+        if (owner := _get_controller(replica_set)) is not None
+    }
 
 
-def _owner(obj: Object) -> Object | None:
-    found: Object | None = controller_of(obj["metadata"])
-    return found
+def _get_controller(obj: Object) -> Object | None:
+    owner: Object | None = controller_of(obj["metadata"])
+    return owner
 
 
-async def _labels(cluster: ClusterVerbs) -> dict[tuple[str, str], dict[str, str]]:
+async def _read_template_labels(cluster: ClusterVerbs) -> dict[tuple[str, str], dict[str, str]]:
     """For each restored workload, by kind and key: the label that marks the pods of its current template."""
-    found: dict[tuple[str, str], dict[str, str]] = {}
-    for replicas in (await cluster.client.list(REPLICASETS)).objects():
-        owner, label = _owner(replicas), (replicas["metadata"].get("labels") or {}).get(HASH)
+    labels: dict[tuple[str, str], dict[str, str]] = {}
+    for replica_set in (await cluster.client.list(REPLICASETS)).objects():
+        owner, label = (
+            _get_controller(replica_set),
+            (replica_set["metadata"].get("labels") or {}).get(TEMPLATE_HASH_LABEL),
+        )
         if owner is not None and label:
-            found[DEPLOYMENTS.kind, f"{replicas['metadata']['namespace']}/{owner['name']}"] = {HASH: label}
-    for stateful in (await cluster.client.list(STATEFULSETS)).objects():
-        revision = (stateful.get("status") or {}).get("updateRevision")
-        found[STATEFULSETS.kind, _key(stateful)] = {REVISION: revision} if revision else {}
-    return found
+            labels[DEPLOYMENTS.kind, f"{replica_set['metadata']['namespace']}/{owner['name']}"] = {
+                TEMPLATE_HASH_LABEL: label
+            }
+    for stateful_set in (await cluster.client.list(STATEFULSETS)).objects():
+        revision = (stateful_set.get("status") or {}).get("updateRevision")
+        labels[STATEFULSETS.kind, _object_key(stateful_set)] = {REVISION_LABEL: revision} if revision else {}
+    return labels
 
 
-def placed(pod: Object, labels: dict[tuple[str, str], dict[str, str]], deployments: dict[str, str]) -> Object | None:
+def build_adoptable_pod(
+    pod: Object, labels: dict[tuple[str, str], dict[str, str]], deployments: dict[str, str]
+) -> Object | None:
     """The pod with the labels by which its restored workload adopts it; None if its owner has to create it anew."""
-    owner, metadata = _owner(pod), pod["metadata"]
-    made = clean(pod)
-    meta = {name: value for name, value in made["metadata"].items() if name not in ("ownerReferences", "finalizers")}
+    owner, metadata = _get_controller(pod), pod["metadata"]
+    cleaned = strip_generated_fields(pod)
+    meta = {name: value for name, value in cleaned["metadata"].items() if name not in ("ownerReferences", "finalizers")}
     if owner is not None:
         kind, name = owner["kind"], owner["name"]
         if kind == "ReplicaSet" and f"{metadata['namespace']}/{name}" in deployments:
             kind, name = "Deployment", deployments[f"{metadata['namespace']}/{name}"]
-        label = labels.get((kind, f"{metadata['namespace']}/{name}"), {} if kind in SCALED else None)
+        label = labels.get((kind, f"{metadata['namespace']}/{name}"), {} if kind in SCALED_KINDS else None)
         if label is None:
             return None
         meta["labels"] = {**(meta.get("labels") or {}), **label}
-    return {**made, "metadata": meta, "spec": _spec(pod["spec"])}
+    return {**cleaned, "metadata": meta, "spec": _spec_without_token_volume(pod["spec"])}
 
 
-def _spec(spec: Object) -> Object:
+def _spec_without_token_volume(spec: Object) -> Object:
     """A pod's spec, including its node, without the token volume that the new API server adds itself."""
-    made = {**spec, "volumes": _own_volumes(spec.get("volumes"))}
+    cleaned = {**spec, "volumes": _drop_token_volumes(spec.get("volumes"))}
     for part in ("containers", "initContainers"):
         if part in spec:
-            made[part] = [{**one, "volumeMounts": _own_volumes(one.get("volumeMounts"))} for one in spec[part]]
-    return made
+            cleaned[part] = [
+                {**container, "volumeMounts": _drop_token_volumes(container.get("volumeMounts"))}
+                for container in spec[part]
+            ]
+    return cleaned
 
 
-def _own_volumes(named: Sequence[Object] | None) -> list[Object]:
-    return [one for one in named or () if not one["name"].startswith(TOKEN_VOLUME)]
+def _drop_token_volumes(volumes: Sequence[Object] | None) -> list[Object]:
+    return [volume for volume in volumes or () if not volume["name"].startswith(TOKEN_VOLUME)]
 
 
-class Workload(msgspec.Struct, frozen=True):
+class WorkloadPods(msgspec.Struct, frozen=True):
     """The pods of one workload: the number of ready pods by node, the pods that are not ready, and all pods."""
 
     ready: dict[str, int]
@@ -192,58 +218,61 @@ class Workload(msgspec.Struct, frozen=True):
         return sum(self.ready.values())
 
 
-Picture = dict[str, Workload]
+PodsByWorkload = dict[str, WorkloadPods]
 """The workloads, and pods without a workload, by ``kind namespace/name``."""
 
 
-def picture(pods: Sequence[Object], deployments: dict[str, str]) -> Picture:
-    """Pure. ``deployments`` names the Deployment of each ReplicaSet."""
-    found: dict[str, tuple[dict[str, int], list[str], list[str]]] = {}
+def group_pods_by_workload(pods: Sequence[Object], deployments: dict[str, str]) -> PodsByWorkload:
+    """Groups pods by their workload. Pure.
+
+    ``deployments`` names the Deployment of each ReplicaSet.
+    """
+    groups: dict[str, tuple[dict[str, int], list[str], list[str]]] = {}
     for pod in pods:
-        owner, space = _owner(pod), pod["metadata"]["namespace"]
+        owner, namespace = _get_controller(pod), pod["metadata"]["namespace"]
         kind, name = (owner["kind"], owner["name"]) if owner else ("Pod", pod["metadata"]["name"])
-        if kind == "ReplicaSet" and f"{space}/{name}" in deployments:
-            kind, name = "Deployment", deployments[f"{space}/{name}"]
-        ready, waiting, every = found.setdefault(f"{kind.lower()} {space}/{name}", ({}, [], []))
+        if kind == "ReplicaSet" and f"{namespace}/{name}" in deployments:
+            kind, name = "Deployment", deployments[f"{namespace}/{name}"]
+        ready, waiting, all_pods = groups.setdefault(f"{kind.lower()} {namespace}/{name}", ({}, [], []))
         deleted = pod["metadata"].get("deletionTimestamp")
         if not deleted:
-            every.append(_key(pod))
+            all_pods.append(_object_key(pod))
         if _is_ready(pod) and not deleted:
             node = pod["spec"].get("nodeName", "")
             ready[node] = ready.get(node, 0) + 1
         else:
-            waiting.append(_key(pod))
+            waiting.append(_object_key(pod))
     return {
-        name: Workload(ready, tuple(sorted(waiting)), tuple(sorted(every)))
-        for name, (ready, waiting, every) in found.items()
+        name: WorkloadPods(ready, tuple(sorted(waiting)), tuple(sorted(all_pods)))
+        for name, (ready, waiting, all_pods) in groups.items()
     }
 
 
 def _is_ready(pod: Object) -> bool:
     conditions: list[Any] = (pod.get("status") or {}).get("conditions") or []
-    return any(one["type"] == "Ready" and one["status"] == "True" for one in conditions)
+    return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)
 
 
-async def look(cluster: ClusterVerbs) -> Picture:
+async def read_workload_pods(cluster: ClusterVerbs) -> PodsByWorkload:
     pods = (await cluster.client.list(PODS)).objects()
-    sets = (await cluster.client.list(REPLICASETS)).objects()
-    return picture(pods, _deployments(sets))
+    replica_sets = (await cluster.client.list(REPLICASETS)).objects()
+    return group_pods_by_workload(pods, _map_replica_set_owners(replica_sets))
 
 
-def changes(before: Picture, after: Picture) -> list[str]:
+def describe_changes(before: PodsByWorkload, after: PodsByWorkload) -> list[str]:
     """A line for each workload whose pods moved, came, went or are not ready any more. Pure."""
     lines = []
     for name in sorted(before.keys() | after.keys()):
-        old, new = before.get(name, Workload({})), after.get(name, Workload({}))
+        old, new = before.get(name, WorkloadPods({})), after.get(name, WorkloadPods({}))
         if old == new:
             continue
-        left = {node: count - new.ready.get(node, 0) for node, count in old.ready.items()}
-        came = {node: count - old.ready.get(node, 0) for node, count in new.ready.items()}
+        departed = {node: count - new.ready.get(node, 0) for node, count in old.ready.items()}
+        arrived = {node: count - old.ready.get(node, 0) for node, count in new.ready.items()}
         parts = [f"{new.total} ready, {old.total} before"] if new.total != old.total else [f"{new.total} ready"]
-        for word, moved in (("left", left), ("now on", came)):
+        for label, moved in (("left", departed), ("now on", arrived)):
             nodes = [f"{node} ({count})" for node, count in sorted(moved.items()) if count > 0]
             if nodes:
-                parts.append(f"{word} {', '.join(nodes)}")
+                parts.append(f"{label} {', '.join(nodes)}")
         replaced = min(len(set(old.pods) - set(new.pods)), len(set(new.pods) - set(old.pods)))
         if replaced:
             parts.append(f"{replaced} replaced")

@@ -7,11 +7,11 @@ import time
 
 from orchestrator.embedding.clock import VirtualClock
 from orchestrator.embedding.cluster import Cluster
-from orchestrator.embedding.pace import Pace
-from orchestrator.embedding.served_door import ServedDoor
+from orchestrator.embedding.pace import TimePacer
+from orchestrator.embedding.served_door import EmbeddedServer
 
 PAUSE_SECONDS = 0.01
-"""Real time between two steps of virtual time. With the largest step of ``Pace`` that is an hour in a second."""
+"""Real time between two steps of virtual time. With the largest step of ``TimePacer`` that is an hour in a second."""
 
 
 async def let_time_pass(cluster: Cluster) -> None:
@@ -19,22 +19,22 @@ async def let_time_pass(cluster: Cluster) -> None:
 
     Otherwise it follows real time, so that a script that sleeps or polls by short commands still gets on.
     """
-    clock, pace = cluster.system.clock, Pace()
+    clock, pace = cluster.system.clock, TimePacer()
     assert isinstance(clock, VirtualClock), "real time needs no help"
     while True:
         before = time.monotonic()
         if cluster.door is not None:
-            cluster.door.pace = pace  # A door that was restarted is a new object.
+            cluster.door.pace = pace  # A server that was restarted is a new object.
         await asyncio.sleep(PAUSE_SECONDS)
         if cluster.door is not None:
-            await _step(clock, cluster.door, pace, time.monotonic() - before)
+            await _advance_clock(clock, cluster.door, pace, time.monotonic() - before)
 
 
-async def _step(clock: VirtualClock, door: ServedDoor, pace: Pace, real_seconds: float) -> None:
-    def jumps() -> bool:
-        return door.is_awaited() and not clock.resting
+async def _advance_clock(clock: VirtualClock, server: EmbeddedServer, pace: TimePacer, real_seconds: float) -> None:
+    def should_jump() -> bool:
+        return server.is_awaited() and not clock.resting
 
-    if jumps():
-        await clock.pass_while(max(pace.step(), real_seconds), jumps)
+    if should_jump():
+        await clock.pass_while(max(pace.step(), real_seconds), should_jump)
     else:
-        await clock.pass_while(real_seconds, lambda: door.requests > 0 and not pace.held)
+        await clock.pass_while(real_seconds, lambda: server.requests > 0 and not pace.is_paused)

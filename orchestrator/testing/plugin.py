@@ -18,7 +18,7 @@ from typing import Any
 
 import pytest
 
-from actors.testing.seed import seed_of
+from actors.testing.seed import parse_seed
 from orchestrator.memory.policy import EMBEDDED
 
 VERSION = "1.37"
@@ -26,16 +26,16 @@ VERSION = "1.37"
 DEFAULT_NODES = 3
 DEFAULT_SEED = 1
 FIXTURES = ("cluster", "kube_client", "kubeconfig")
-DOORS = ("kubeconfig", "shared_cluster", "shared_kubeconfig")
+HTTPS_FIXTURES = ("kubeconfig", "shared_cluster", "shared_kubeconfig")
 """Fixtures that need a cluster with an HTTPS port."""
-MARK = (
+MARKER_HELP = (
     "cluster(nodes=3, clock='virtual', seed=None, serve=False, shared=False, version='1.37', cpu='', memory=''): "
     "how the cluster of a test is made"
 )
 
 
 @dataclass
-class Setup:
+class ClusterSetup:
     """How the cluster of a test is created, and the report if the test fails."""
 
     options: dict[str, Any]
@@ -47,18 +47,18 @@ class Setup:
     sections: list[tuple[str, str]] = field(default_factory=list)
 
 
-SETUP = pytest.StashKey[Setup]()
+SETUP_KEY = pytest.StashKey[ClusterSetup]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     try:
-        parser.addoption("--seed", type=seed_of, default=None, help="run the tests of clusters with this seed")
+        parser.addoption("--seed", type=parse_seed, default=None, help="run the tests of clusters with this seed")
     except ValueError:
         pass  # the actor library's plugin has already added --seed, with the same meaning
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", MARK)
+    config.addinivalue_line("markers", MARKER_HELP)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -74,24 +74,24 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Make async tests start and stop their cluster on the loop that runs them."""
     for item in items:
         if isinstance(item, pytest.Function) and inspect.iscoroutinefunction(item.obj) and uses_cluster(item):
-            item.obj = _around(item, item.obj)
+            item.obj = _wrap_async_test(item, item.obj)
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection() -> Iterator[None]:
     """Collect garbage less often while pytest imports the tests: imported modules never become garbage."""
-    EMBEDDED.busy()
+    EMBEDDED.raise_thresholds()
     try:
         return (yield)
     finally:
-        EMBEDDED.idle()
+        EMBEDDED.restore_thresholds()
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:
     """If a test uses a cluster, keep collecting garbage less often, and freeze the imported modules. Saves 0.1 s."""
     if any(uses_cluster(item) for item in session.items):
         gc.freeze()
-        EMBEDDED.busy()
+        EMBEDDED.raise_thresholds()
 
 
 def uses_cluster(item: Any) -> bool:
@@ -100,11 +100,11 @@ def uses_cluster(item: Any) -> bool:
     return any(known[name][-1].func.__module__ == __name__ for name in FIXTURES if name in known)
 
 
-def setup_of(item: pytest.Item | pytest.Module) -> Setup:
+def get_setup(item: pytest.Item | pytest.Module) -> ClusterSetup:
     """The setup from the marks of ``item`` and the command line. The closest mark wins. Raises ``UsageError``."""
-    held = item.stash.get(SETUP, None)
-    if held is not None:
-        return held
+    cached = item.stash.get(SETUP_KEY, None)
+    if cached is not None:
+        return cached
     options: dict[str, Any] = {}
     for mark in reversed(list(item.iter_markers("cluster"))):
         options |= mark.kwargs
@@ -113,27 +113,31 @@ def setup_of(item: pytest.Item | pytest.Module) -> Setup:
     seed = options.pop("seed", None)
     module = isinstance(item, pytest.Module)  # For a module, this is the setup of the cluster that its tests share.
     shared = bool(options.pop("shared", False)) or module
-    served = any(name in DOORS for name in getattr(item, "fixturenames", ())) or bool(options.get("serve")) or module
+    served = (
+        any(name in HTTPS_FIXTURES for name in getattr(item, "fixturenames", ()))
+        or bool(options.get("serve"))
+        or module
+    )
     if served and seed is not None:
         raise pytest.UsageError(f"{item.nodeid}: a cluster with an HTTPS port cannot have a seed: it runs in real time")
-    asked = item.config.getoption("--seed")
-    if asked is not None and not served:
-        seed = asked
+    command_line_seed = item.config.getoption("--seed")
+    if command_line_seed is not None and not served:
+        seed = command_line_seed
     options = {"nodes": DEFAULT_NODES, "serve": served, "clock": "real" if served or shared else "virtual", **options}
-    found = item.stash[SETUP] = Setup(options, seed, shared, f"pytest {item.nodeid}", item.path.parent)
-    return found
+    setup = item.stash[SETUP_KEY] = ClusterSetup(options, seed, shared, f"pytest {item.nodeid}", item.path.parent)
+    return setup
 
 
 class LazyCluster:
     """Represents the cluster while the fixtures of an async test run. The first method that is awaited starts it."""
 
-    def __init__(self, setup: Setup) -> None:
+    def __init__(self, setup: ClusterSetup) -> None:
         self._setup = setup
         self._started: Any = None
 
     async def begin(self) -> Any:
         if self._started is None:
-            self._started = _make(self._setup)
+            self._started = _create_cluster(self._setup)
             await self._started.__aenter__()
             if self._setup.kubeconfig is not None:
                 self._setup.kubeconfig.write_text(self._started.kubeconfig())
@@ -149,10 +153,10 @@ class LazyCluster:
         if name == "faults":
             return LazyPart(self, name)
 
-        async def verb(*args: Any, **options: Any) -> Any:
+        async def call_when_started(*args: Any, **options: Any) -> Any:
             return await getattr(await self.begin(), name)(*args, **options)
 
-        return verb
+        return call_when_started
 
 
 class LazyPart:
@@ -163,38 +167,38 @@ class LazyPart:
         self._part = part
 
     def __getattr__(self, name: str) -> Any:
-        async def verb(*args: Any, **options: Any) -> Any:
+        async def call_when_started(*args: Any, **options: Any) -> Any:
             return await getattr(getattr(await self._cluster.begin(), self._part), name)(*args, **options)
 
-        return verb
+        return call_when_started
 
 
-def _make(setup: Setup) -> Any:
+def _create_cluster(setup: ClusterSetup) -> Any:
     from actors.testing import DeterministicLoop
     from orchestrator.embedding import Cluster
 
     loop = asyncio.get_running_loop()
     seeded = isinstance(loop, DeterministicLoop)
-    made = Cluster(**setup.options)
-    made.folder = setup.folder
-    made.replay = (
+    new_cluster = Cluster(**setup.options)
+    new_cluster.folder = setup.folder
+    new_cluster.replay = (
         f"{setup.replay} --seed {loop.seed}" if isinstance(loop, DeterministicLoop) and seeded else setup.replay
     )
-    return made
+    return new_cluster
 
 
-def _around(item: pytest.Function, test: Callable[..., Any]) -> Callable[..., Any]:
+def _wrap_async_test(item: pytest.Function, test: Callable[..., Any]) -> Callable[..., Any]:
     @functools.wraps(test)
-    async def around(*args: Any, **values: Any) -> None:
-        setup = setup_of(item)
+    async def run_test(*args: Any, **values: Any) -> None:
+        setup = get_setup(item)
         if setup.shared:
             await test(*args, **values)
         elif setup.seed is None or _is_deterministic():
-            await _within(item, setup, functools.partial(test, *args), values)
+            await _run_with_cluster(item, setup, functools.partial(test, *args), values)
         else:
             await asyncio.to_thread(_run_seeded, item, setup, functools.partial(test, *args), values)
 
-    return around
+    return run_test
 
 
 def _is_deterministic() -> bool:
@@ -203,31 +207,33 @@ def _is_deterministic() -> bool:
     return isinstance(asyncio.get_running_loop(), DeterministicLoop)
 
 
-def _run_seeded(item: pytest.Function, setup: Setup, test: Callable[..., Any], values: dict[str, Any]) -> None:
+def _run_seeded(item: pytest.Function, setup: ClusterSetup, test: Callable[..., Any], values: dict[str, Any]) -> None:
     from actors.testing import run
 
     assert setup.seed is not None, "only a test with a seed is run on a loop of its own"
-    run(_within(item, setup, test, values), seed=setup.seed, shuffle=True)
+    run(_run_with_cluster(item, setup, test, values), seed=setup.seed, shuffle=True)
 
 
-async def _within(item: pytest.Function, setup: Setup, test: Callable[..., Any], values: dict[str, Any]) -> None:
+async def _run_with_cluster(
+    item: pytest.Function, setup: ClusterSetup, test: Callable[..., Any], values: dict[str, Any]
+) -> None:
     lazy: Any = values.get("cluster") or item.funcargs.get("cluster") or LazyCluster(setup)
     cluster = await lazy.begin()
     try:
         live = {"cluster": cluster, "kube_client": cluster.client}
         await test(**{name: live.get(name, value) for name, value in values.items()})
     except Exception as failure:
-        await _note(setup, cluster, failure)
+        await _record_failure_report(setup, cluster, failure)
         raise
     finally:
         await lazy.end()
 
 
-async def _note(setup: Setup, cluster: Any, failure: Exception) -> None:
-    from orchestrator.testing.failure import sections
+async def _record_failure_report(setup: ClusterSetup, cluster: Any, failure: Exception) -> None:
+    from orchestrator.testing.failure import build_report_sections
 
     try:
-        setup.sections = await sections(cluster, failure)
+        setup.sections = await build_report_sections(cluster, failure)
     except Exception as error:  # an error of the report must not hide the test's own failure
         setup.sections = [("cluster", f"it could not be asked: {error!r}")]
     setup.sections.append(("replay", cluster.replay))
@@ -240,7 +246,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
         return None
     if pyfuncitem.funcargs.get("anyio_backend"):
         return None
-    setup = setup_of(pyfuncitem)
+    setup = get_setup(pyfuncitem)
     values = {name: pyfuncitem.funcargs[name] for name in pyfuncitem._fixtureinfo.argnames}
     if setup.shared or setup.options["serve"] or setup.options["clock"] == "real":
         asyncio.run(pyfuncitem.obj(**values))
@@ -256,80 +262,80 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
 def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> Iterator[None]:
     outcome: Any = yield
     report = outcome.get_result()
-    held = item.stash.get(SETUP, None)
-    if held is None or call.when != "call" or not report.failed:
+    setup = item.stash.get(SETUP_KEY, None)
+    if setup is None or call.when != "call" or not report.failed:
         return
     blocking: Any = getattr(item, "funcargs", {}).get("cluster")
     if hasattr(blocking, "call") and call.excinfo is not None and isinstance(call.excinfo.value, Exception):
-        blocking.call(_note(held, blocking.cluster, call.excinfo.value))
-    report.sections.extend((f"podium: {title}", text) for title, text in held.sections)
+        blocking.call(_record_failure_report(setup, blocking.cluster, call.excinfo.value))
+    report.sections.extend((f"podium: {title}", text) for title, text in setup.sections)
 
 
 @pytest.fixture
 def cluster(request: pytest.FixtureRequest) -> Iterator[Any]:
     """A cluster for this test alone, or a namespace in a shared one. Its methods block if the test is not async."""
     item = request.node
-    setup = setup_of(item)
+    setup = get_setup(item)
     is_async = inspect.iscoroutinefunction(item.obj)
     if setup.shared:
-        from orchestrator.testing.shared import Tenant
+        from orchestrator.testing.shared import NamespacedCluster
 
         tenants = request.getfixturevalue("_podium_shared")
         tenants.count += 1
-        held = tenants.blocking(setup.options)
-        tenant = Tenant(held, f"test-{tenants.count}", awaited=is_async, folder=setup.folder)
+        blocking_cluster = tenants.get_or_start(setup.options)
+        tenant = NamespacedCluster(blocking_cluster, f"test-{tenants.count}", awaited=is_async, folder=setup.folder)
         yield tenant
-        tenant.leave()
+        tenant.delete_own_namespace()
     elif is_async:
         yield LazyCluster(setup)
     else:
-        with _blocking(setup) as held:
-            yield held
+        with _start_blocking_cluster(setup) as blocking_cluster:
+            yield blocking_cluster
 
 
-def _blocking(setup: Setup) -> Any:
+def _start_blocking_cluster(setup: ClusterSetup) -> Any:
     from orchestrator.embedding.blocking import BlockingCluster
 
     if setup.seed is not None:
         raise pytest.UsageError("a seed needs an async test: a thread's timing would show")
     options = setup.options
-    return BlockingCluster(lambda: _make(setup), serve=options["serve"] and options["clock"] != "virtual")
+    return BlockingCluster(lambda: _create_cluster(setup), serve=options["serve"] and options["clock"] != "virtual")
 
 
-class Tenants:
+class SharedClusters:
     """The shared clusters of a session. Each starts when the first test asks for one with its options."""
 
     def __init__(self) -> None:
         self.count = 0
-        self._held: list[tuple[dict[str, Any], Any]] = []
+        self._clusters: list[tuple[dict[str, Any], Any]] = []
 
-    def blocking(self, options: dict[str, Any]) -> Any:
+    def get_or_start(self, options: dict[str, Any]) -> Any:
         """The shared cluster with these ``options``, started if needed. One that also serves HTTPS matches too."""
-        for made, held in self._held:
-            if made in (options, {**options, "serve": True}):
-                return held
+        for cluster_options, shared in self._clusters:
+            if cluster_options in (options, {**options, "serve": True}):
+                return shared
         from orchestrator.embedding import Cluster
 
         started = Cluster.start(**options)
-        self._held.append((options, started))
+        self._clusters.append((options, started))
         return started
 
     def stop(self) -> None:
-        for _, held in self._held:
-            held.stop()
+        for _, shared in self._clusters:
+            shared.stop()
 
 
 @pytest.fixture(scope="session")
-def _podium_shared() -> Iterator[Tenants]:
-    tenants = Tenants()
+def _podium_shared() -> Iterator[SharedClusters]:
+    tenants = SharedClusters()
     yield tenants
     tenants.stop()
 
 
 @pytest.fixture(scope="module")
-def shared_cluster(request: pytest.FixtureRequest, _podium_shared: Tenants) -> Any:
+def shared_cluster(request: pytest.FixtureRequest, _podium_shared: SharedClusters) -> Any:
     """The cluster in which the module's ``shared`` tests have their namespaces, with blocking methods."""
-    return _podium_shared.blocking(setup_of(request.node).options)
+    return _podium_shared.get_or_start(get_setup(request.node).options)
 
 
 @pytest.fixture(scope="module")
@@ -351,7 +357,7 @@ def kubeconfig(request: pytest.FixtureRequest, cluster: Any, tmp_path: Path) -> 
     """The path of a kubeconfig for the test's cluster."""
     path = tmp_path / "kubeconfig"
     if isinstance(cluster, LazyCluster):
-        setup_of(request.node).kubeconfig = path  # The file is written when the cluster has started.
+        get_setup(request.node).kubeconfig = path  # The file is written when the cluster has started.
     else:
         path.write_text(cluster.kubeconfig())
     return path
@@ -362,11 +368,11 @@ def beside(
     request: pytest.FixtureRequest, cluster: Any, kubeconfig: Path, monkeypatch: pytest.MonkeyPatch
 ) -> Iterator[Any]:
     """Runs the program under test: ``beside.kopf("operator.py")`` or ``beside.command("./manager")``."""
-    from orchestrator.testing.beside import Beside, runner
+    from orchestrator.testing.beside import Beside, make_task_runner
 
-    if setup_of(request.node).shared:
+    if get_setup(request.node).shared:
         raise pytest.UsageError(f"{request.node.nodeid}: a program beside a shared cluster would outlive the test")
     monkeypatch.setenv("KUBECONFIG", str(kubeconfig))
-    held = Beside(runner(cluster), request.path.parent)
-    yield held
-    held.end()
+    programs = Beside(make_task_runner(cluster), request.path.parent)
+    yield programs
+    programs.end()

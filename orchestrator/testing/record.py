@@ -9,13 +9,13 @@ from collections.abc import Callable
 import msgspec
 
 from actors import Header
-from actors.codec import Frame, body_of
+from actors.codec import Frame, contiguous_body
 
 MAX_FRAMES = 2_000_000
 """The maximum number of recorded messages; later ones are only counted."""
 
 
-class Seen(msgspec.Struct, frozen=True):
+class RecordedMessage(msgspec.Struct, frozen=True):
     """One message, as it was put into a mailbox."""
 
     number: int
@@ -25,7 +25,7 @@ class Seen(msgspec.Struct, frozen=True):
 
     def line(self) -> str:
         """Sequence number, virtual time, receiver, type, sender, and hash of the body."""
-        digest = hashlib.sha256(body_of(self.frame)).hexdigest()[:16]
+        digest = hashlib.sha256(contiguous_body(self.frame)).hexdigest()[:16]
         header = self.header
         return f"{self.number} {self.at:.9f} {header.receiver} {header.type} {header.sender or '-'} {digest}"
 
@@ -34,18 +34,18 @@ class Recording:
     """Records every message, with the time of the loop, if a cluster gets its method ``note`` as ``tap``."""
 
     def __init__(self, keep: Callable[[Header], bool] | None = None) -> None:
-        self.frames: list[Seen] = []
+        self.frames: list[RecordedMessage] = []
         self.count = 0
         self._keep = keep
 
     def note(self, header: Header, frame: Frame) -> None:
         self.count += 1
         if len(self.frames) < MAX_FRAMES and (self._keep is None or self._keep(header)):
-            self.frames.append(Seen(self.count, asyncio.get_running_loop().time(), header, frame))
+            self.frames.append(RecordedMessage(self.count, asyncio.get_running_loop().time(), header, frame))
 
     def digest(self) -> str:
         """A hash of all lines."""
         total = hashlib.sha256()
-        for seen in self.frames:
-            total.update(seen.line().encode() + b"\n")
+        for message in self.frames:
+            total.update(message.line().encode() + b"\n")
         return total.hexdigest()

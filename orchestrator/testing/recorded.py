@@ -23,20 +23,20 @@ from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client import requests
 from orchestrator.client.kinds import NAMESPACES, Kind
 from orchestrator.client.protocol import PatchType
-from orchestrator.embedding.manifests import objects
-from orchestrator.embedding.reference import words
+from orchestrator.embedding.manifests import load_objects
+from orchestrator.embedding.reference import builtin_kinds_by_name
 from orchestrator.embedding.verbs import ClusterVerbs
 
 SERVER_FIELDS = ("uid", "resourceVersion", "generation", "creationTimestamp", "managedFields", "selfLink")
 """Metadata that the new server sets itself."""
-MADE_BY_OTHERS = ("Event", "Endpoints", "EndpointSlice", "Lease", "ControllerRevision", "ComponentStatus")
+GENERATED_KINDS = ("Event", "Endpoints", "EndpointSlice", "Lease", "ControllerRevision", "ComponentStatus")
 """Kinds that components maintain."""
 NODE_STATUS = ("capacity", "allocatable", "nodeInfo", "addresses")
 """What a restored node keeps of its status."""
-OF_CONTROLLERS = "node.kubernetes.io/"
+CONTROLLER_TAINT_PREFIX = "node.kubernetes.io/"
 """The taints of nodes in trouble, which controllers set and remove."""
 SYSTEM_NAMESPACES = ("kube-system", "kube-public", "kube-node-lease")
-FIRST = (
+DEPENDENCY_KINDS = (
     "CustomResourceDefinition",
     "Namespace",
     "Node",
@@ -47,7 +47,7 @@ FIRST = (
     "LimitRange",
 )
 """Kinds that others depend on, in the order in which they are applied."""
-WRITES = ("create", "update", "patch", "delete", "deletecollection")
+WRITE_VERBS = ("create", "update", "patch", "delete", "deletecollection")
 
 
 class Skipped(msgspec.Struct, frozen=True):
@@ -59,19 +59,19 @@ class Skipped(msgspec.Struct, frozen=True):
 
 def load(path: str | Path) -> list[Object]:
     """The objects in a dump, YAML or JSON. Lists are expanded. Raises ``ManifestError``."""
-    return list(objects(Path(path)))
+    return list(load_objects(Path(path)))
 
 
-def wanted(dump: Iterable[Object]) -> list[Object]:
+def select_user_objects(dump: Iterable[Object]) -> list[Object]:
     """The objects of a dump that users created, cleaned and in an order in which they can be applied. Pure."""
-    found = [clean(obj) for obj in dump if _asked_for(obj)]
-    rank = {kind: number for number, kind in enumerate(FIRST)}
-    return sorted(found, key=lambda obj: rank.get(obj["kind"], len(FIRST)))
+    cleaned = [strip_generated_fields(obj) for obj in dump if _is_user_object(obj)]
+    rank = {kind: number for number, kind in enumerate(DEPENDENCY_KINDS)}
+    return sorted(cleaned, key=lambda obj: rank.get(obj["kind"], len(DEPENDENCY_KINDS)))
 
 
-def _asked_for(obj: Object) -> bool:
+def _is_user_object(obj: Object) -> bool:
     meta = obj["metadata"]
-    if obj["kind"] in MADE_BY_OTHERS or meta.get("namespace") in SYSTEM_NAMESPACES:
+    if obj["kind"] in GENERATED_KINDS or meta.get("namespace") in SYSTEM_NAMESPACES:
         return False
     if obj["kind"] == "Namespace" and meta["name"] in SYSTEM_NAMESPACES:
         return False
@@ -82,50 +82,51 @@ def _asked_for(obj: Object) -> bool:
     return not any(owner.get("controller") for owner in meta.get("ownerReferences") or ())
 
 
-def clean(obj: Object) -> Object:
+def strip_generated_fields(obj: Object) -> Object:
     """The object without the fields that the server and the components set."""
     meta = {name: value for name, value in obj["metadata"].items() if name not in SERVER_FIELDS}
-    made = {name: value for name, value in obj.items() if name != "status"} | {"metadata": meta}
+    cleaned = {name: value for name, value in obj.items() if name != "status"} | {"metadata": meta}
     if obj["kind"] == "Node":
-        return made | _machine_of(obj)
+        return cleaned | _extract_machine_fields(obj)
     if obj["kind"] == "Service":
         drop = ("clusterIP", "clusterIPs", "healthCheckNodePort")
         headless = obj["spec"].get("clusterIP") == "None"
-        made["spec"] = {name: value for name, value in obj["spec"].items() if headless or name not in drop}
+        cleaned["spec"] = {name: value for name, value in obj["spec"].items() if headless or name not in drop}
     if obj["kind"] == "Pod":
-        made["spec"] = {name: value for name, value in obj["spec"].items() if name not in ("nodeName", "volumes")}
+        cleaned["spec"] = {name: value for name, value in obj["spec"].items() if name not in ("nodeName", "volumes")}
         for part in ("containers", "initContainers"):
-            if part in made["spec"]:
-                made["spec"][part] = [
-                    {name: value for name, value in one.items() if name != "volumeMounts"} for one in made["spec"][part]
+            if part in cleaned["spec"]:
+                cleaned["spec"][part] = [
+                    {name: value for name, value in container.items() if name != "volumeMounts"}
+                    for container in cleaned["spec"][part]
                 ]
     if obj["kind"] == "PersistentVolumeClaim":
-        made["spec"] = {name: value for name, value in obj["spec"].items() if name != "volumeName"}
+        cleaned["spec"] = {name: value for name, value in obj["spec"].items() if name != "volumeName"}
     if obj["kind"] == "Job":
-        made["spec"] = _without_generated(obj["spec"])
-    return made
+        cleaned["spec"] = _strip_job_selector(obj["spec"])
+    return cleaned
 
 
-def _machine_of(node: Object) -> Object:
+def _extract_machine_fields(node: Object) -> Object:
     """The spec and the status of a Node that describe its machine, not its health or its network."""
     spec, status = node.get("spec") or {}, node.get("status") or {}
-    kept = {name: value for name, value in spec.items() if name not in ("podCIDR", "podCIDRs", "taints")}
-    taints = [taint for taint in spec.get("taints") or () if not taint["key"].startswith(OF_CONTROLLERS)]
+    machine_spec = {name: value for name, value in spec.items() if name not in ("podCIDR", "podCIDRs", "taints")}
+    taints = [taint for taint in spec.get("taints") or () if not taint["key"].startswith(CONTROLLER_TAINT_PREFIX)]
     return {
-        "spec": kept | ({"taints": taints} if taints else {}),
+        "spec": machine_spec | ({"taints": taints} if taints else {}),
         "status": {name: status[name] for name in NODE_STATUS if name in status},
     }
 
 
-def _without_generated(spec: Object) -> Object:
+def _strip_job_selector(spec: Object) -> Object:
     """A Job's spec without the generated selector and labels, which refer to the original Job."""
     if spec.get("manualSelector"):
         return spec
     template = {**spec["template"]}
     labels = (template.get("metadata") or {}).get("labels") or {}
     generated = ("controller-uid", "batch.kubernetes.io/controller-uid", "job-name", "batch.kubernetes.io/job-name")
-    kept = {name: value for name, value in labels.items() if name not in generated}
-    template["metadata"] = {**(template.get("metadata") or {}), "labels": kept}
+    user_labels = {name: value for name, value in labels.items() if name not in generated}
+    template["metadata"] = {**(template.get("metadata") or {}), "labels": user_labels}
     return {**{name: value for name, value in spec.items() if name != "selector"}, "template": template}
 
 
@@ -136,11 +137,11 @@ async def restore(cluster: ClusterVerbs, dump: Iterable[Object]) -> list[Skipped
     """
     skipped = []
     known = {obj["metadata"]["name"] for obj in (await cluster.client.list(NAMESPACES)).objects()}
-    for obj in wanted(dump):
-        space = obj["metadata"].get("namespace")
-        if space and space not in known:
-            known.add(space)
-            await cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": space}})
+    for obj in select_user_objects(dump):
+        namespace = obj["metadata"].get("namespace")
+        if namespace and namespace not in known:
+            known.add(namespace)
+            await cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
         if obj["kind"] == "Namespace":
             known.add(obj["metadata"]["name"])
         if obj["kind"] == "Node" and cluster.node_factory.runtime != "simulated":
@@ -148,12 +149,12 @@ async def restore(cluster: ClusterVerbs, dump: Iterable[Object]) -> list[Skipped
             continue
         try:
             await cluster.apply(obj)
-        except (StatusError, LookupError) as refusal:
-            skipped.append(Skipped(f"{obj['kind']} {space or ''}/{obj['metadata']['name']}", str(refusal)))
+        except (StatusError, LookupError) as error:
+            skipped.append(Skipped(f"{obj['kind']} {namespace or ''}/{obj['metadata']['name']}", str(error)))
     return skipped
 
 
-class Act(msgspec.Struct, frozen=True):
+class AuditedWrite(msgspec.Struct, frozen=True):
     """One write in an audit log. ``at`` is in seconds since the first."""
 
     at: float
@@ -169,42 +170,42 @@ class Act(msgspec.Struct, frozen=True):
     """``labels`` and ``fields`` are the selectors of a deletecollection request."""
 
 
-def audited(lines: Iterable[str]) -> Iterator[Act]:
+def audited(lines: Iterable[str]) -> Iterator[AuditedWrite]:
     """The successful writes of users in an audit log of level Request or higher. Pure.
 
     Requests of components are left out, because the new cluster's components make their own.
     """
-    began: float | None = None
+    first_timestamp: float | None = None
     for line in lines:
         event = json.loads(line) if line.strip() else {}
-        if not _is_a_user_s_write(event):
+        if not _is_user_write(event):
             continue
-        at = parse_time(event["requestReceivedTimestamp"])
-        began = at if began is None else began
+        timestamp = parse_time(event["requestReceivedTimestamp"])
+        first_timestamp = timestamp if first_timestamp is None else first_timestamp
         ref = event["objectRef"]
-        kind = _kind(ref)
+        kind = _resolve_kind(ref)
         body = event.get("requestObject") or {}
         query = dict(parse_qsl(urlsplit(event.get("requestURI", "")).query))
-        yield Act(
-            at - began,
+        yield AuditedWrite(
+            timestamp - first_timestamp,
             event["verb"],
             kind,
             ref.get("namespace", ""),
-            ref.get("name") or _name(body),
+            ref.get("name") or _read_object_name(body),
             ref.get("subresource", ""),
             body,
-            _patch_type(kind, body, query) if event["verb"] == "patch" else None,
+            _guess_patch_type(kind, body, query) if event["verb"] == "patch" else None,
             query.get("labelSelector", ""),
             query.get("fieldSelector", ""),
         )
 
 
-def _name(body: Any) -> str:
+def _read_object_name(body: Any) -> str:
     return str((body.get("metadata") or {}).get("name", "")) if isinstance(body, dict) else ""
 
 
-def _is_a_user_s_write(event: dict[str, Any]) -> bool:
-    if event.get("stage") != "ResponseComplete" or event.get("verb") not in WRITES or "objectRef" not in event:
+def _is_user_write(event: dict[str, Any]) -> bool:
+    if event.get("stage") != "ResponseComplete" or event.get("verb") not in WRITE_VERBS or "objectRef" not in event:
         return False
     user = (event.get("user") or {}).get("username", "")
     accounts = user.startswith("system:serviceaccount:") and not user.startswith("system:serviceaccount:kube-system:")
@@ -213,14 +214,14 @@ def _is_a_user_s_write(event: dict[str, Any]) -> bool:
     return int((event.get("responseStatus") or {}).get("code", 200)) < 400
 
 
-def _kind(ref: dict[str, Any]) -> Kind:
+def _resolve_kind(ref: dict[str, Any]) -> Kind:
     """The built-in or custom kind of an ``objectRef``, which does not state the kind's name."""
     group, resource = ref.get("apiGroup", ""), ref["resource"]
-    known = words().get(f"{resource}.{group}")
+    known = builtin_kinds_by_name().get(f"{resource}.{group}")
     return known or Kind(group, ref.get("apiVersion", "v1"), resource, "", namespaced=bool(ref.get("namespace")))
 
 
-def _patch_type(kind: Kind, body: Any, query: dict[str, str]) -> PatchType:
+def _guess_patch_type(kind: Kind, body: Any, query: dict[str, str]) -> PatchType:
     """The type of a patch, which an audit event does not state.
 
     kubectl and most other clients send strategic merge patches to built-in kinds. With these a list of finalizers would
@@ -235,7 +236,7 @@ def _patch_type(kind: Kind, body: Any, query: dict[str, str]) -> PatchType:
     return PatchType.STRATEGIC if kind.kind and not finalizers else PatchType.MERGE
 
 
-async def replay(cluster: ClusterVerbs, acts: Iterable[Act], *, speed: float = 1.0) -> list[Skipped]:
+async def replay(cluster: ClusterVerbs, acts: Iterable[AuditedWrite], *, speed: float = 1.0) -> list[Skipped]:
     """Repeat the writes at their original intervals, ``speed`` times as fast. Returns refused ones with the reason."""
     clock = cluster.system.clock
     began, skipped = clock.monotonic(), []
@@ -244,46 +245,57 @@ async def replay(cluster: ClusterVerbs, acts: Iterable[Act], *, speed: float = 1
         if wait > 0:
             await cluster.pause(wait)
         try:
-            await _do(cluster, act)
-        except StatusError as refusal:
-            skipped.append(Skipped(f"{act.verb} {act.kind.label} {act.namespace}/{act.name}", str(refusal)))
+            await _replay_write(cluster, act)
+        except StatusError as error:
+            skipped.append(Skipped(f"{act.verb} {act.kind.label} {act.namespace}/{act.name}", str(error)))
     return skipped
 
 
-async def _do(cluster: ClusterVerbs, act: Act) -> None:
+async def _replay_write(cluster: ClusterVerbs, write: AuditedWrite) -> None:
     client = cluster.client
-    match act.verb:
-        case "create" if act.subresource:
-            await client.create_sub(act.kind, act.name, act.namespace, act.subresource, act.body)
+    match write.verb:
+        case "create" if write.subresource:
+            await client.create_sub(write.kind, write.name, write.namespace, write.subresource, write.body)
         case "create":
-            await client.create(act.kind, clean(act.body), act.namespace)
+            await client.create(write.kind, strip_generated_fields(write.body), write.namespace)
         case "update":
-            await client.request(requests.update(act.kind, _replacement(act), subresource=act.subresource))
+            await client.request(requests.update(write.kind, _build_update_body(write), subresource=write.subresource))
         case "patch":
             await client.patch(
-                act.kind,
-                act.name,
-                act.namespace,
-                act.body,
-                patch_type=act.patch_type or PatchType.MERGE,
-                subresource=act.subresource,
+                write.kind,
+                write.name,
+                write.namespace,
+                write.body,
+                patch_type=write.patch_type or PatchType.MERGE,
+                subresource=write.subresource,
             )
         case "deletecollection":
             await client.delete_collection(
-                act.kind, act.namespace, labels=act.labels, fields=act.fields, propagation=_propagation(act)
+                write.kind,
+                write.namespace,
+                labels=write.labels,
+                fields=write.fields,
+                propagation=_read_propagation_policy(write),
             )
         case _:
-            grace = act.body.get("gracePeriodSeconds")
-            await client.delete(act.kind, act.name, act.namespace, propagation=_propagation(act), grace_seconds=grace)
+            grace = write.body.get("gracePeriodSeconds")
+            await client.delete(
+                write.kind,
+                write.name,
+                write.namespace,
+                propagation=_read_propagation_policy(write),
+                grace_seconds=grace,
+            )
 
 
-def _replacement(act: Act) -> Object:
-    """The body for a replayed update. A subresource update skips ``clean``, which would remove the status."""
-    if not act.subresource:
-        return clean(act.body)
-    meta = {name: value for name, value in act.body["metadata"].items() if name not in SERVER_FIELDS}
-    return {**act.body, "metadata": meta}
+def _build_update_body(write: AuditedWrite) -> Object:
+    """The body for a replayed update. A subresource update skips ``strip_generated_fields``, which would remove the
+    status."""
+    if not write.subresource:
+        return strip_generated_fields(write.body)
+    meta = {name: value for name, value in write.body["metadata"].items() if name not in SERVER_FIELDS}
+    return {**write.body, "metadata": meta}
 
 
-def _propagation(act: Act) -> str:
-    return str(act.body.get("propagationPolicy") or "")
+def _read_propagation_policy(write: AuditedWrite) -> str:
+    return str(write.body.get("propagationPolicy") or "")

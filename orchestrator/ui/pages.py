@@ -8,16 +8,16 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
-FOLDER = Path(__file__).with_name("site")
+SITE_DIR = Path(__file__).with_name("site")
 ROOT = "/ui"
-TYPES = {
+CONTENT_TYPES = {
     ".css": "text/css; charset=utf-8",
     ".html": "text/html; charset=utf-8",
     ".js": "text/javascript; charset=utf-8",
     ".svg": "image/svg+xml",
     ".txt": "text/plain; charset=utf-8",
 }
-HEADERS = {
+SECURITY_HEADERS = {
     "Content-Security-Policy": "; ".join(
         (
             "default-src 'none'",
@@ -34,33 +34,35 @@ HEADERS = {
     "Referrer-Policy": "no-referrer",
     "Cross-Origin-Opener-Policy": "same-origin",
 }
-FOREVER = "public, max-age=31536000, immutable"
+CACHE_FOREVER = "public, max-age=31536000, immutable"
 """The Cache-Control header for ``assets/``, whose file names change with their contents."""
 
 
 @dataclass(frozen=True, slots=True)
-class Page:
+class StaticFile:
     body: bytes
-    packed: bytes
+    gzipped: bytes
     """``body``, compressed with gzip."""
     type: str
-    tag: str
-    lasting: bool
+    etag: str
+    immutable: bool
 
 
 @cache
-def files() -> dict[str, Path]:
+def list_site_files() -> dict[str, Path]:
     """The served files by their path below ``ROOT``. A request names one of them, never a path of the file system."""
-    return {path.relative_to(FOLDER).as_posix(): path for path in FOLDER.rglob("*") if path.suffix in TYPES}
+    return {path.relative_to(SITE_DIR).as_posix(): path for path in SITE_DIR.rglob("*") if path.suffix in CONTENT_TYPES}
 
 
 @cache
-def page(path: str) -> Page | None:
+def load_static_file(path: str) -> StaticFile | None:
     """The file for a request path. A path without a file is a client-side route, and gets ``index.html``."""
     name = path.removeprefix(ROOT).strip("/")
-    found = files().get(name)
-    if found is None:
-        return None if name.startswith("assets/") or not files() else page(f"{ROOT}/index.html")
-    body = found.read_bytes()
+    file = list_site_files().get(name)
+    if file is None:
+        return None if name.startswith("assets/") or not list_site_files() else load_static_file(f"{ROOT}/index.html")
+    body = file.read_bytes()
     tag = hashlib.sha256(body).hexdigest()[:32]
-    return Page(body, gzip.compress(body, 6, mtime=0), TYPES[found.suffix], tag, name.startswith("assets/"))
+    return StaticFile(
+        body, gzip.compress(body, 6, mtime=0), CONTENT_TYPES[file.suffix], tag, name.startswith("assets/")
+    )

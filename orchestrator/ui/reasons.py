@@ -6,22 +6,22 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 
 from actors import Ref
-from orchestrator.apimachinery.encoded import Encoded, Object
+from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apiserver.door_messages import ServerRequest
 from orchestrator.client import kinds
 from orchestrator.client.protocol import ApiRequest, Identity, Options
 from orchestrator.client.requests import list_
-from orchestrator.ui.past import path_of
-from orchestrator.ui.reads import REQUEST_SECONDS, read
-from orchestrator.why.answer import explain
-from orchestrator.why.chain import Step, chain, subject_of
-from orchestrator.why.search import Reason, Subject, run_async
+from orchestrator.ui.past import format_object_path
+from orchestrator.ui.reads import REQUEST_SECONDS, perform_read
+from orchestrator.why.answer import explain_object
+from orchestrator.why.chain import ChainStep, find_cause_subject, trace_chain
+from orchestrator.why.search import Reason, Subject, run_search_async
 
-Replay = Callable[[str, str, Mapping[str, Sequence[Encoded]]], Awaitable[Object]]
+ReplayScheduling = Callable[[str, str, Mapping[str, Sequence[EncodedObject]]], Awaitable[Object]]
 """Schedules a pod again to tell filters and scores. It is passed in, as the API server may not import the scheduler."""
 MAX_REPLAYED = 10_000
 """Maximum number of objects of one kind for replaying a scheduling decision, which takes about a second of CPU time."""
-OF_CLUSTER = (
+CLUSTER_KINDS = (
     kinds.NODES,
     kinds.PODS,
     kinds.NAMESPACES,
@@ -30,52 +30,60 @@ OF_CLUSTER = (
     kinds.PERSISTENTVOLUMES,
     kinds.PERSISTENTVOLUMECLAIMS,
 )
-OF_NAMESPACE = (kinds.SERVICES, kinds.REPLICASETS, kinds.STATEFULSETS, kinds.REPLICATIONCONTROLLERS)
-"""Kinds that are listed in the pod's namespace. With ``OF_CLUSTER`` they determine which node a pod gets."""
+NAMESPACE_KINDS = (kinds.SERVICES, kinds.REPLICASETS, kinds.STATEFULSETS, kinds.REPLICATIONCONTROLLERS)
+"""Kinds that are listed in the pod's namespace. With ``CLUSTER_KINDS`` they determine which node a pod gets."""
 
 
-async def reason(api: Ref[ServerRequest], who: Identity, asked: Subject) -> Object:
+async def build_why_response(api: Ref[ServerRequest], identity: Identity, subject: Subject) -> Object:
     """The root cause and the next step; empty texts if nothing is wrong."""
-    found = await _diagnose(api, who, asked) or Reason("")
-    return {"sentence": found.sentence, "next": found.next, "path": list(found.path)}
+    diagnosis = await _diagnose_subject(api, identity, subject) or Reason("")
+    return {"sentence": diagnosis.sentence, "next": diagnosis.next, "path": list(diagnosis.path)}
 
 
-async def story(api: Ref[ServerRequest], who: Identity, asked: Subject, replay: Replay | None) -> Object:
+async def build_chain_response(
+    api: Ref[ServerRequest], identity: Identity, requested: Subject, replay: ReplayScheduling | None
+) -> Object:
     """The writes that led to the object's state, and for a bound pod why the scheduler chose its node."""
-    subject = subject_of(asked, await _diagnose(api, who, asked))
-    steps = await run_async(chain(subject), partial(read, api, who))
-    bound = next((step for step in reversed(steps) if step.node and step.subject == subject), None)
-    placement = None if bound is None or replay is None else await _placement(api, who, bound, replay)
-    return {"steps": [_shown(step) for step in steps], "placement": placement}
+    subject = find_cause_subject(requested, await _diagnose_subject(api, identity, requested))
+    steps = await run_search_async(trace_chain(subject), partial(perform_read, api, identity))
+    binding_step = next((step for step in reversed(steps) if step.node and step.subject == subject), None)
+    placement = (
+        None if binding_step is None or replay is None else await _replay_placement(api, identity, binding_step, replay)
+    )
+    return {"steps": [_encode_step(step) for step in steps], "placement": placement}
 
 
-async def _diagnose(api: Ref[ServerRequest], who: Identity, asked: Subject) -> Reason | None:
-    return await run_async(explain(asked.kind, asked.name, asked.namespace), partial(read, api, who))
+async def _diagnose_subject(api: Ref[ServerRequest], identity: Identity, subject: Subject) -> Reason | None:
+    return await run_search_async(
+        explain_object(subject.kind, subject.name, subject.namespace), partial(perform_read, api, identity)
+    )
 
 
-async def _placement(api: Ref[ServerRequest], who: Identity, bound: Step, replay: Replay) -> Object:
-    pod, objects = bound.subject, {}
-    options = Options(limit=MAX_REPLAYED, at=bound.revision - 1)
-    for kind in (*OF_CLUSTER, *OF_NAMESPACE):
-        asked = list_(kind, pod.namespace if kind in OF_NAMESPACE else "", options)
-        response = await api.ask(ApiRequest(who, asked), REQUEST_SECONDS)
+async def _replay_placement(
+    api: Ref[ServerRequest], identity: Identity, binding_step: ChainStep, replay: ReplayScheduling
+) -> Object:
+    pod, objects = binding_step.subject, {}
+    options = Options(limit=MAX_REPLAYED, at=binding_step.revision - 1)
+    for kind in (*CLUSTER_KINDS, *NAMESPACE_KINDS):
+        request = list_(kind, pod.namespace if kind in NAMESPACE_KINDS else "", options)
+        response = await api.ask(ApiRequest(identity, request), REQUEST_SECONDS)
         if response.items is None or response.continue_token:
-            why = {200: f"there were over {MAX_REPLAYED:,}", 403: "you may not list all"}.get(response.code)
-            text = f"cannot be told: {why or 'the history no longer has the'} {kind.resource}"
-            return {"node": bound.node, "sentence": text, "refused": [], "ranked": []}
+            cause = {200: f"there were over {MAX_REPLAYED:,}", 403: "you may not list all"}.get(response.code)
+            text = f"cannot be told: {cause or 'the history no longer has the'} {kind.resource}"
+            return {"node": binding_step.node, "sentence": text, "refused": [], "ranked": []}
         objects[kind.resource] = response.items
-    return await replay(f"{pod.namespace}/{pod.name}", bound.node, objects)
+    return await replay(f"{pod.namespace}/{pod.name}", binding_step.node, objects)
 
 
-def _shown(step: Step) -> Object:
-    about = step.subject
+def _encode_step(step: ChainStep) -> Object:
+    subject = step.subject
     return {
         "revision": step.revision,
         "time": step.time,
         "by": step.by,
         "did": step.did,
-        "object": about.title,
-        "path": path_of(about.kind.target(about.namespace, about.name)),
+        "object": subject.title,
+        "path": format_object_path(subject.kind.target(subject.namespace, subject.name)),
         "cause": step.cause,
         "fields": list(step.fields),
     }

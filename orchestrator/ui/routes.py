@@ -11,87 +11,90 @@ from aiohttp import web
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.door_messages import MakeLink, OpenSession
 from orchestrator.apiserver.http.routing import ANY_METHOD, READ_METHODS, Access, Exchange, Route
-from orchestrator.ui.pages import FOREVER, HEADERS, ROOT, page
+from orchestrator.ui.pages import CACHE_FOREVER, ROOT, SECURITY_HEADERS, load_static_file
 from orchestrator.ui.past import HISTORY, TIMELINE, serve_history, serve_timeline
 from orchestrator.ui.responses import json_response
 
 if TYPE_CHECKING:
-    from orchestrator.ui.reasons import Replay
+    from orchestrator.ui.reasons import ReplayScheduling
 
-LINKS = "/podium/v1/links"
+LINKS_PATH = "/podium/v1/links"
 """POST: a link that logs the caller in to the page."""
-SESSION = f"{ROOT}/session"
+SESSION_PATH = f"{ROOT}/session"
 """POST ``{"code": ...}``: exchange the code of a link for a token."""
-WHY, CHAIN = "/podium/v1/why", "/podium/v1/chain"
-"""GET with the ``path`` of an object: ``WHY`` returns the root cause of its state, ``CHAIN`` the writes that led to
-it."""
+WHY_PATH, CHAIN_PATH = "/podium/v1/why", "/podium/v1/chain"
+"""GET with the ``path`` of an object: ``WHY_PATH`` returns the root cause of its state, ``CHAIN_PATH`` the writes that
+led to it."""
 MAX_CODE_BYTES = 1024
 REQUEST_SECONDS = 10.0
 
 
-def list_ui_routes(replay: Replay | None = None) -> list[Route]:
+def list_ui_routes(replay: ReplayScheduling | None = None) -> list[Route]:
     """The routes of the web page. ``replay`` explains why a pod has its node.
 
     The authenticated routes need no RBAC permission of their own: each read uses the caller's permissions.
     """
     return [
-        Route(("POST",), SESSION, _open_session, Access.PUBLIC),
+        Route(("POST",), SESSION_PATH, _open_session, Access.PUBLIC),
         Route(READ_METHODS, ROOT + "/{path...}", serve_page, Access.PUBLIC),
-        Route(("POST",), LINKS, make_link, Access.AUTHENTICATED),
+        Route(("POST",), LINKS_PATH, serve_login_link, Access.AUTHENTICATED),
         Route(ANY_METHOD, HISTORY, serve_history, Access.AUTHENTICATED),
         Route(ANY_METHOD, TIMELINE, serve_timeline, Access.AUTHENTICATED),
-        Route(ANY_METHOD, WHY, serve_why, Access.AUTHENTICATED),
-        Route(ANY_METHOD, CHAIN, partial(serve_chain, replay), Access.AUTHENTICATED),
+        Route(ANY_METHOD, WHY_PATH, serve_why, Access.AUTHENTICATED),
+        Route(ANY_METHOD, CHAIN_PATH, partial(serve_chain, replay), Access.AUTHENTICATED),
     ]
 
 
 async def serve_page(exchange: Exchange) -> web.Response:
     """Serve a file of the web page."""
     request = exchange.request
-    found = await exchange.server.actor.context.blocking(page, request.path)
-    if found is None:
+    static_file = await exchange.server.actor.context.blocking(load_static_file, request.path)
+    if static_file is None:
         return web.Response(status=404, text="404 page not found\n")
-    headers = HEADERS | {"ETag": f'"{found.tag}"', "Cache-Control": FOREVER if found.lasting else "no-cache"}
-    if request.headers.get("If-None-Match", "").strip('W/"') == found.tag:
+    headers = SECURITY_HEADERS | {
+        "ETag": f'"{static_file.etag}"',
+        "Cache-Control": CACHE_FOREVER if static_file.immutable else "no-cache",
+    }
+    if request.headers.get("If-None-Match", "").strip('W/"') == static_file.etag:
         return web.Response(status=304, headers=headers)
-    headers |= {"Content-Type": found.type, "Vary": "Accept-Encoding"}
+    headers |= {"Content-Type": static_file.type, "Vary": "Accept-Encoding"}
     if "gzip" in request.headers.get("Accept-Encoding", ""):
-        return web.Response(body=found.packed, headers=headers | {"Content-Encoding": "gzip"})
-    return web.Response(body=found.body, headers=headers)
+        return web.Response(body=static_file.gzipped, headers=headers | {"Content-Encoding": "gzip"})
+    return web.Response(body=static_file.body, headers=headers)
 
 
 async def _open_session(exchange: Exchange) -> web.Response:
     body = await exchange.request.content.read(MAX_CODE_BYTES)
     try:
-        asked = orjson.loads(body)
-        code, tab = asked["code"], asked.get("tab", "")
-    except (orjson.JSONDecodeError, KeyError, TypeError) as wrong:
-        raise errors.bad_request('expected {"code": ...}') from wrong
-    opened = await exchange.server.api.ask(OpenSession(str(code), str(tab)), REQUEST_SECONDS)
-    if not opened.token:
+        payload = orjson.loads(body)
+        code, tab = payload["code"], payload.get("tab", "")
+    except (orjson.JSONDecodeError, KeyError, TypeError) as error:
+        raise errors.bad_request('expected {"code": ...}') from error
+    session = await exchange.server.api.ask(OpenSession(str(code), str(tab)), REQUEST_SECONDS)
+    if not session.token:
         raise errors.unauthorized()
-    return json_response({"token": opened.token, "user": opened.user, "expires": opened.expires})
+    return json_response({"token": session.token, "user": session.user, "expires": session.expires})
 
 
 async def serve_why(exchange: Exchange) -> web.Response:
     """Serve the root cause of an object's state."""
-    from orchestrator.ui.reads import asked_about
-    from orchestrator.ui.reasons import reason
+    from orchestrator.ui.reads import parse_subject
+    from orchestrator.ui.reasons import build_why_response
 
-    subject = asked_about(exchange.request, await exchange.server.definitions.current())
-    return json_response(await reason(exchange.server.api, exchange.user, subject))
+    subject = parse_subject(exchange.request, await exchange.server.definitions.refresh_catalog())
+    return json_response(await build_why_response(exchange.server.api, exchange.user, subject))
 
 
-async def serve_chain(replay: Replay | None, exchange: Exchange) -> web.Response:
+async def serve_chain(replay: ReplayScheduling | None, exchange: Exchange) -> web.Response:
     """Serve the chain of writes that led to an object's state."""
-    from orchestrator.ui.reads import asked_about
-    from orchestrator.ui.reasons import story
+    from orchestrator.ui.reads import parse_subject
+    from orchestrator.ui.reasons import build_chain_response
 
-    subject = asked_about(exchange.request, await exchange.server.definitions.current())
-    return json_response(await story(exchange.server.api, exchange.user, subject, replay))
+    subject = parse_subject(exchange.request, await exchange.server.definitions.refresh_catalog())
+    return json_response(await build_chain_response(exchange.server.api, exchange.user, subject, replay))
 
 
-async def make_link(exchange: Exchange) -> web.Response:
+async def serve_login_link(exchange: Exchange) -> web.Response:
     """Issue a login link. Every authenticated caller may log in to the page as itself."""
     if "system:unauthenticated" in exchange.user.groups:
         raise errors.unauthorized()

@@ -32,123 +32,123 @@ from orchestrator.client.kinds import (
     STATEFULSETS,
     Kind,
 )
-from orchestrator.why.autoscaler import why_autoscaler
-from orchestrator.why.budget import why_budget, why_drain
-from orchestrator.why.deletion import why_deleting
-from orchestrator.why.devices import why_resource_claim
-from orchestrator.why.gone import why_gone
-from orchestrator.why.job import why_cronjob, why_job
-from orchestrator.why.node import why_static_pods
-from orchestrator.why.other import why_conditions, why_quota, why_request
-from orchestrator.why.pod import why_pod
-from orchestrator.why.policy import why_policy
-from orchestrator.why.references import BINDINGS, WEBHOOKS, why_binding, why_webhooks
-from orchestrator.why.search import Reason, Search, get, items, lacks, past
-from orchestrator.why.service import why_endpoints, why_ingress, why_service
-from orchestrator.why.storage import why_claim, why_volume
-from orchestrator.why.text import last_seen, sentence, title
-from orchestrator.why.workload import why_replicaset, why_workload, worst
+from orchestrator.why.autoscaler import explain_autoscaler
+from orchestrator.why.budget import explain_budget, explain_drain
+from orchestrator.why.deletion import explain_pending_deletion
+from orchestrator.why.devices import explain_resource_claim
+from orchestrator.why.gone import explain_deleted
+from orchestrator.why.job import explain_cronjob, explain_job
+from orchestrator.why.node import explain_static_pods
+from orchestrator.why.other import explain_certificate_request, explain_conditions, explain_quota
+from orchestrator.why.pod import explain_pod
+from orchestrator.why.policy import explain_network_policy
+from orchestrator.why.references import BINDING_KINDS, WEBHOOK_KINDS, explain_role_binding, explain_webhooks
+from orchestrator.why.search import Reason, Search, get_object, is_missing, list_objects, list_versions
+from orchestrator.why.service import explain_endpoints, explain_ingress, explain_service
+from orchestrator.why.storage import explain_claim, explain_volume
+from orchestrator.why.text import event_timestamp, object_title, to_clause
+from orchestrator.why.workload import explain_replicaset, explain_unready_pods, explain_workload
 
-ENDED = frozenset(
+REMOVAL_REASONS = frozenset(
     ("Preempted", "TaintManagerEviction", "Evicted", "NodeControllerEviction", "OwnerRefInvalidNamespace")
 )
 """Reasons of events that say why an object was removed."""
-Diagnosis = Callable[[Object], Search[Reason | None]]
+Diagnoser = Callable[[Object], Search[Reason | None]]
 
 
-def _at_once(diagnose: Callable[[Object], Reason | None]) -> Diagnosis:
-    """Wraps a function that needs only the object, and no reads, as a ``Diagnosis``."""
+def _without_reads(diagnose: Callable[[Object], Reason | None]) -> Diagnoser:
+    """Wraps a function that needs only the object, and no reads, as a ``Diagnoser``."""
 
-    def search(obj: Object) -> Search[Reason | None]:
+    def run_diagnosis(obj: Object) -> Search[Reason | None]:
         yield from ()
         return diagnose(obj)
 
-    return search
+    return run_diagnosis
 
 
-def _workload(kind: Kind) -> Diagnosis:
-    return lambda obj: why_workload(kind, obj)
+def _workload_diagnoser(kind: Kind) -> Diagnoser:
+    return lambda obj: explain_workload(kind, obj)
 
 
-def _why_node(node: Object) -> Search[Reason | None]:
-    return (yield from why_drain(node)) or (yield from why_static_pods(node))
+def _explain_node(node: Object) -> Search[Reason | None]:
+    return (yield from explain_drain(node)) or (yield from explain_static_pods(node))
 
 
-def _why_namespace(namespace: Object) -> Search[Reason | None]:
+def _explain_namespace(namespace: Object) -> Search[Reason | None]:
     """Explains a namespace by its newest pod that has a problem."""
-    pods = yield from items(PODS, namespace["metadata"]["name"])
-    found = yield from worst(pods)
-    if found is None:
+    pods = yield from list_objects(PODS, namespace["metadata"]["name"])
+    reason = yield from explain_unready_pods(pods)
+    if reason is None:
         return None
-    return Reason(found.sentence, found.next, (title(NAMESPACES, namespace), *found.path))
+    return Reason(reason.sentence, reason.next, (object_title(NAMESPACES, namespace), *reason.path))
 
 
-KINDS: dict[Kind, Diagnosis] = {
-    PODS: why_pod,
-    DEPLOYMENTS: _workload(DEPLOYMENTS),
-    STATEFULSETS: _workload(STATEFULSETS),
-    DAEMONSETS: _workload(DAEMONSETS),
-    REPLICATIONCONTROLLERS: _workload(REPLICATIONCONTROLLERS),
-    REPLICASETS: why_replicaset,
-    JOBS: why_job,
-    CRONJOBS: why_cronjob,
-    NODES: _why_node,
-    NAMESPACES: _why_namespace,
-    ENDPOINTS: why_endpoints,
-    ENDPOINTSLICES: why_endpoints,
-    NETWORKPOLICIES: why_policy,
-    **{kind: partial(why_binding, kind) for kind in BINDINGS},
-    **{kind: partial(why_webhooks, kind) for kind in WEBHOOKS},
-    SERVICES: why_service,
-    INGRESSES: why_ingress,
-    PERSISTENTVOLUMECLAIMS: why_claim,
-    RESOURCECLAIMS: why_resource_claim,
-    HORIZONTALPODAUTOSCALERS: why_autoscaler,
-    PODDISRUPTIONBUDGETS: why_budget,
-    PERSISTENTVOLUMES: _at_once(why_volume),
-    RESOURCEQUOTAS: _at_once(why_quota),
-    CERTIFICATESIGNINGREQUESTS: _at_once(why_request),
+DIAGNOSERS: dict[Kind, Diagnoser] = {
+    PODS: explain_pod,
+    DEPLOYMENTS: _workload_diagnoser(DEPLOYMENTS),
+    STATEFULSETS: _workload_diagnoser(STATEFULSETS),
+    DAEMONSETS: _workload_diagnoser(DAEMONSETS),
+    REPLICATIONCONTROLLERS: _workload_diagnoser(REPLICATIONCONTROLLERS),
+    REPLICASETS: explain_replicaset,
+    JOBS: explain_job,
+    CRONJOBS: explain_cronjob,
+    NODES: _explain_node,
+    NAMESPACES: _explain_namespace,
+    ENDPOINTS: explain_endpoints,
+    ENDPOINTSLICES: explain_endpoints,
+    NETWORKPOLICIES: explain_network_policy,
+    **{kind: partial(explain_role_binding, kind) for kind in BINDING_KINDS},
+    **{kind: partial(explain_webhooks, kind) for kind in WEBHOOK_KINDS},
+    SERVICES: explain_service,
+    INGRESSES: explain_ingress,
+    PERSISTENTVOLUMECLAIMS: explain_claim,
+    RESOURCECLAIMS: explain_resource_claim,
+    HORIZONTALPODAUTOSCALERS: explain_autoscaler,
+    PODDISRUPTIONBUDGETS: explain_budget,
+    PERSISTENTVOLUMES: _without_reads(explain_volume),
+    RESOURCEQUOTAS: _without_reads(explain_quota),
+    CERTIFICATESIGNINGREQUESTS: _without_reads(explain_certificate_request),
 }
 
 
-def explain(kind: Kind, name: str, namespace: str = "") -> Search[Reason | None]:
+def explain_object(kind: Kind, name: str, namespace: str = "") -> Search[Reason | None]:
     """Why the object is in its state. None: nothing is wrong with it."""
-    kind = next((one for one in KINDS if (one.group, one.resource) == (kind.group, kind.resource)), kind)
-    obj = yield from get(kind, name, namespace)
+    kind = next((known for known in DIAGNOSERS if (known.group, known.resource) == (kind.group, kind.resource)), kind)
+    obj = yield from get_object(kind, name, namespace)
     if obj is None:
-        if not (yield from lacks(kind, name, namespace)):
+        if not (yield from is_missing(kind, name, namespace)):
             return Reason(f"you may not read {kind.kind.lower()}/{name}", "kubectl auth can-i --list")
-        return (yield from _gone(kind, name, namespace))
+        return (yield from _explain_missing_object(kind, name, namespace))
     if kind != PODS:
-        held = yield from why_deleting(kind, obj)
-        if held is not None:
-            return held
-    diagnosis = KINDS.get(kind)
-    return why_conditions(kind, obj) if diagnosis is None else (yield from diagnosis(obj))
+        deletion_reason = yield from explain_pending_deletion(kind, obj)
+        if deletion_reason is not None:
+            return deletion_reason
+    diagnoser = DIAGNOSERS.get(kind)
+    return explain_conditions(kind, obj) if diagnoser is None else (yield from diagnoser(obj))
 
 
-def _gone(kind: Kind, name: str, namespace: str) -> Search[Reason]:
+def _explain_missing_object(kind: Kind, name: str, namespace: str) -> Search[Reason]:
     """Explains an object that does not exist.
 
     Uses an event about its end, else who deleted it, else its last event. Events outlive their object by an hour.
     """
-    named = f"{kind.kind.lower()}/{name}"
+    object_name = f"{kind.kind.lower()}/{name}"
     where = f" in {namespace}" if kind.namespaced else ""
-    about = f"involvedObject.name={name},involvedObject.kind={kind.kind}"
-    events = yield from items(EVENTS, namespace or "default", fields=about)
-    ended = [event for event in events if event.get("reason") in ENDED]
+    field_selector = f"involvedObject.name={name},involvedObject.kind={kind.kind}"
+    events = yield from list_objects(EVENTS, namespace or "default", fields=field_selector)
+    ended = [event for event in events if event.get("reason") in REMOVAL_REASONS]
     if not ended:
-        deleted = yield from why_gone(named, where, (yield from past(kind, name, namespace)))
+        deleted = yield from explain_deleted(object_name, where, (yield from list_versions(kind, name, namespace)))
         if deleted is not None:
             return deleted
     if not events:
         return Reason(
-            f"{named} does not exist{where}, and no event of the last hour names it",
+            f"{object_name} does not exist{where}, and no event of the last hour names it",
             f"Check name and namespace: kubectl get {kind.resource} -A",
         )
-    event = max(ended or events, key=last_seen)
+    event = max(ended or events, key=event_timestamp)
     return Reason(
-        f"{named} no longer exists{where}; the last event about it, at {last_seen(event)}: "
-        f"{event.get('reason')}, {sentence(event.get('message', ''))}",
+        f"{object_name} no longer exists{where}; the last event about it, at {event_timestamp(event)}: "
+        f"{event.get('reason')}, {to_clause(event.get('message', ''))}",
         "Its workload replaces it, if it has one; otherwise create it again.",
     )

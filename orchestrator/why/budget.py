@@ -9,46 +9,48 @@ from orchestrator.client.kinds import (
     PODDISRUPTIONBUDGETS,
     PODS,
 )
-from orchestrator.why.node import why_node
-from orchestrator.why.search import Reason, Search, items
-from orchestrator.why.text import is_true, labels, pairs, title
-from orchestrator.why.workload import worst
+from orchestrator.why.node import explain_node
+from orchestrator.why.search import Reason, Search, list_objects
+from orchestrator.why.text import format_labels, get_labels, is_condition_true, object_title
+from orchestrator.why.workload import explain_unready_pods
 
 
-def covers(budget: Object, pod: Object) -> bool:
-    same = budget["metadata"]["namespace"] == pod["metadata"]["namespace"]
-    return same and from_label_selector(budget["spec"].get("selector")).matches(labels(pod))
+def budget_covers_pod(budget: Object, pod: Object) -> bool:
+    same_namespace = budget["metadata"]["namespace"] == pod["metadata"]["namespace"]
+    return same_namespace and from_label_selector(budget["spec"].get("selector")).matches(get_labels(pod))
 
 
-def why_drain(node: Object) -> Search[Reason | None]:
-    """Like ``why_node``, but for a cordoned node it also names the disruption budget that blocks its drain."""
-    found = why_node(node)
-    if found is None or not node["spec"].get("unschedulable") or not is_true(node, "Ready"):
-        return found
-    pods = yield from items(PODS, fields=f"spec.nodeName={node['metadata']['name']}")
-    for budget in (yield from items(PODDISRUPTIONBUDGETS)):
-        kept = next((pod for pod in pods if covers(budget, pod)), None)
-        blocked = None if kept is None else (yield from why_budget(budget))
-        if kept is not None and blocked is not None:
+def explain_drain(node: Object) -> Search[Reason | None]:
+    """Like ``explain_node``, but for a cordoned node it also names the disruption budget that blocks its drain."""
+    node_reason = explain_node(node)
+    if node_reason is None or not node["spec"].get("unschedulable") or not is_condition_true(node, "Ready"):
+        return node_reason
+    pods = yield from list_objects(PODS, fields=f"spec.nodeName={node['metadata']['name']}")
+    for budget in (yield from list_objects(PODDISRUPTIONBUDGETS)):
+        protected_pod = next((pod for pod in pods if budget_covers_pod(budget, pod)), None)
+        blocked = None if protected_pod is None else (yield from explain_budget(budget))
+        if protected_pod is not None and blocked is not None:
             return Reason(
-                f"{title(NODES, node)} is cordoned, and a drain cannot evict {title(PODS, kept)}: {blocked.sentence}",
-                f"{blocked.next} Or: {found.next}",
+                f"{object_title(NODES, node)} is cordoned, "
+                f"and a drain cannot evict {object_title(PODS, protected_pod)}: {blocked.sentence}",
+                f"{blocked.next} Or: {node_reason.next}",
             )
-    return found
+    return node_reason
 
 
-def why_budget(budget: Object) -> Search[Reason | None]:
+def explain_budget(budget: Object) -> Search[Reason | None]:
     """Explains why a disruption budget allows no eviction, which blocks drains."""
     status, spec = budget.get("status") or {}, budget["spec"]
-    name = title(PODDISRUPTIONBUDGETS, budget)
+    name = object_title(PODDISRUPTIONBUDGETS, budget)
     selector, namespace = spec.get("selector") or {}, budget["metadata"]["namespace"]
-    listed = yield from items(PODS, namespace, labels=pairs(selector.get("matchLabels") or {}))
-    pods = [pod for pod in listed if covers(budget, pod)]
-    for other in (yield from items(PODDISRUPTIONBUDGETS, namespace)):
-        shared = next((pod for pod in pods if covers(other, pod)), None)
+    listed = yield from list_objects(PODS, namespace, labels=format_labels(selector.get("matchLabels") or {}))
+    pods = [pod for pod in listed if budget_covers_pod(budget, pod)]
+    for other in (yield from list_objects(PODDISRUPTIONBUDGETS, namespace)):
+        shared = next((pod for pod in pods if budget_covers_pod(other, pod)), None)
         if shared is not None and other["metadata"]["name"] != budget["metadata"]["name"]:
             return Reason(
-                f"{name} and {title(PODDISRUPTIONBUDGETS, other)} both select {title(PODS, shared)} (spec.selector), "
+                f"{name} and {object_title(PODDISRUPTIONBUDGETS, other)} both select "
+                f"{object_title(PODS, shared)} (spec.selector), "
                 "and a pod with several budgets cannot be evicted",
                 "Delete one of them, or let them select different pods.",
             )
@@ -56,20 +58,21 @@ def why_budget(budget: Object) -> Search[Reason | None]:
         return None
     if pods and not status.get("expectedPods"):
         return Reason(
-            f"{name} allows no eviction: {title(PODS, pods[0])} has no workload, whose replicas maxUnavailable and "
+            f"{name} allows no eviction: {object_title(PODS, pods[0])} has no workload, "
+            "whose replicas maxUnavailable and "
             "percentages refer to",
             "Give spec.minAvailable as a number.",
         )
     if not status.get("expectedPods"):
         return Reason(
             f"{name} protects nothing: no pod has the labels of spec.selector "
-            f"{pairs(selector.get('matchLabels') or {})}",
+            f"{format_labels(selector.get('matchLabels') or {})}",
             "Correct spec.selector, or the labels of the pods.",
         )
     if status.get("currentHealthy", 0) < status["expectedPods"]:
-        found = yield from worst(pods)
-        if found is not None:
-            return Reason(f"{name} allows no eviction, because {found.sentence}", found.next, (name, *found.path))
+        reason = yield from explain_unready_pods(pods)
+        if reason is not None:
+            return Reason(f"{name} allows no eviction, because {reason.sentence}", reason.next, (name, *reason.path))
     if spec.get("maxUnavailable") in (0, "0%"):
         return Reason(
             f"{name} allows no eviction at all: spec.maxUnavailable is {spec['maxUnavailable']}",

@@ -4,60 +4,72 @@ from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import CRONJOBS, JOBS, PODS
-from orchestrator.why.search import Reason, Search, items
-from orchestrator.why.text import condition, is_true, latest_event, pairs, place, sentence, title
-from orchestrator.why.workload import refusal, worst
+from orchestrator.why.search import Reason, Search, list_objects
+from orchestrator.why.text import (
+    find_condition,
+    find_latest_event,
+    format_labels,
+    is_condition_true,
+    namespace_flag,
+    object_title,
+    to_clause,
+)
+from orchestrator.why.workload import explain_pod_creation_failure, explain_unready_pods
 
-OWN_CONTROLLER = "kubernetes.io/job-controller"
+BUILT_IN_CONTROLLER = "kubernetes.io/job-controller"
 
 
-def why_job(job: Object) -> Search[Reason | None]:
-    name, spec = title(JOBS, job), job["spec"]
-    if is_true(job, "Complete"):
+def explain_job(job: Object) -> Search[Reason | None]:
+    name, spec = object_title(JOBS, job), job["spec"]
+    if is_condition_true(job, "Complete"):
         return None
     if spec.get("suspend"):
-        command = f'kubectl patch{place(job)} {name} -p \'{{"spec":{{"suspend":false}}}}\''
+        command = f'kubectl patch{namespace_flag(job)} {name} -p \'{{"spec":{{"suspend":false}}}}\''
         return Reason(f"{name} is suspended (spec.suspend)", command)
     if spec.get("parallelism") == 0:
         return Reason(f"{name} starts no pods because spec.parallelism is 0", "Set spec.parallelism to 1 or more.")
-    manager = spec.get("managedBy", OWN_CONTROLLER)
-    if manager != OWN_CONTROLLER and not (job.get("status") or {}).get("startTime"):
+    manager = spec.get("managedBy", BUILT_IN_CONTROLLER)
+    if manager != BUILT_IN_CONTROLLER and not (job.get("status") or {}).get("startTime"):
         return Reason(
             f"{name} waits for the controller {manager} (spec.managedBy), which has not started it",
             f"Check that {manager} runs, or create the Job without spec.managedBy.",
         )
-    pods = yield from items(
-        PODS, job["metadata"]["namespace"], labels=pairs((spec.get("selector") or {}).get("matchLabels") or {})
+    pods = yield from list_objects(
+        PODS, job["metadata"]["namespace"], labels=format_labels((spec.get("selector") or {}).get("matchLabels") or {})
     )
-    failed = condition(job, "Failed")
-    found = yield from worst([pod for pod in pods if (pod.get("status") or {}).get("phase") != "Succeeded"])
+    failed = find_condition(job, "Failed")
+    reason = yield from explain_unready_pods(
+        [pod for pod in pods if (pod.get("status") or {}).get("phase") != "Succeeded"]
+    )
     if failed is not None and failed["status"] == "True":
-        cause = f": {found.sentence}" if found is not None else ""
+        cause = f": {reason.sentence}" if reason is not None else ""
         retries, seconds = spec.get("backoffLimit", 6), spec.get("activeDeadlineSeconds")
         limit = {
             "BackoffLimitExceeded": f"its pods failed more than {retries} times (spec.backoffLimit)",
             "DeadlineExceeded": f"it took longer than {seconds} s (spec.activeDeadlineSeconds)",
-        }.get(failed.get("reason", ""), sentence(failed.get("message", "")))
-        again = "Correct the template, delete the Job and create it again."
-        return Reason(f"{name} failed because {limit}{cause}", found.next if found and found.next else again, (name,))
-    refused = yield from refusal(JOBS, job)
+        }.get(failed.get("reason", ""), to_clause(failed.get("message", "")))
+        default_next = "Correct the template, delete the Job and create it again."
+        return Reason(
+            f"{name} failed because {limit}{cause}", reason.next if reason and reason.next else default_next, (name,)
+        )
+    creation_failure = yield from explain_pod_creation_failure(JOBS, job)
     status = job.get("status") or {}
-    left = spec["completions"] - status.get("succeeded", 0) if spec.get("completions") else 1
-    if refused is not None and status.get("active", 0) < min(spec.get("parallelism", 1), left):
-        return refused
-    return None if found is None else Reason(found.sentence, found.next, (name, *found.path))
+    remaining = spec["completions"] - status.get("succeeded", 0) if spec.get("completions") else 1
+    if creation_failure is not None and status.get("active", 0) < min(spec.get("parallelism", 1), remaining):
+        return creation_failure
+    return None if reason is None else Reason(reason.sentence, reason.next, (name, *reason.path))
 
 
-def why_cronjob(cronjob: Object) -> Search[Reason | None]:
-    name, spec, status = title(CRONJOBS, cronjob), cronjob["spec"], cronjob.get("status") or {}
+def explain_cronjob(cronjob: Object) -> Search[Reason | None]:
+    name, spec, status = object_title(CRONJOBS, cronjob), cronjob["spec"], cronjob.get("status") or {}
     if spec.get("suspend"):
         return Reason(f"{name} starts no Jobs: it is suspended (spec.suspend)", "Set spec.suspend to false.")
-    event = yield from latest_event(
+    event = yield from find_latest_event(
         cronjob, "UnknownTimeZone", "UnparseableSchedule", "MissSchedule", "TooManyMissedTimes", "FailedCreate"
     )
     if event is not None:
         return Reason(
-            f"{name} started no Job: {sentence(event.get('message', ''))}",
+            f"{name} started no Job: {to_clause(event.get('message', ''))}",
             "Raise the quota, or delete old Jobs."
             if "quota" in event.get("message", "")
             else "Correct its schedule or template.",
@@ -66,13 +78,15 @@ def why_cronjob(cronjob: Object) -> Search[Reason | None]:
         running = status["active"][0]["name"]
         return Reason(
             f"{name} starts no other Job while job/{running} runs (concurrencyPolicy Forbid)",
-            f"podium why{place(cronjob)} job/{running}, or set concurrencyPolicy to Replace.",
+            f"podium why{namespace_flag(cronjob)} job/{running}, or set concurrencyPolicy to Replace.",
         )
-    jobs = yield from items(JOBS, cronjob["metadata"]["namespace"])
+    jobs = yield from list_objects(JOBS, cronjob["metadata"]["namespace"])
     uid = cronjob["metadata"].get("uid")
-    mine = [job for job in jobs if any(owner["uid"] == uid for owner in job["metadata"].get("ownerReferences") or ())]
-    if mine:
-        latest = max(mine, key=lambda job: str(job["metadata"]["creationTimestamp"]))
-        found = yield from why_job(latest)
-        return None if found is None else Reason(found.sentence, found.next, (name, *found.path))
+    owned_jobs = [
+        job for job in jobs if any(owner["uid"] == uid for owner in job["metadata"].get("ownerReferences") or ())
+    ]
+    if owned_jobs:
+        latest = max(owned_jobs, key=lambda job: str(job["metadata"]["creationTimestamp"]))
+        reason = yield from explain_job(latest)
+        return None if reason is None else Reason(reason.sentence, reason.next, (name, *reason.path))
     return None

@@ -4,43 +4,55 @@ from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import EVENTS, NODES
-from orchestrator.why.search import Reason, Search, items
-from orchestrator.why.text import condition, is_true, last_seen, listing, sentence, taint_text, title
+from orchestrator.why.search import Reason, Search, list_objects
+from orchestrator.why.text import (
+    event_timestamp,
+    find_condition,
+    format_names,
+    format_taint,
+    is_condition_true,
+    object_title,
+    to_clause,
+)
 
-STATIC = ("InvalidStaticPod", "FailedMirrorPod")
-PRESSURE = {"MemoryPressure": "memory", "DiskPressure": "disk space", "PIDPressure": "process ids"}
+STATIC_POD_REASONS = ("InvalidStaticPod", "FailedMirrorPod")
+PRESSURE_RESOURCES = {"MemoryPressure": "memory", "DiskPressure": "disk space", "PIDPressure": "process ids"}
 
 
-def why_static_pods(node: Object) -> Search[Reason | None]:
+def explain_static_pods(node: Object) -> Search[Reason | None]:
     """The newest event about a static pod that the node ignored or could not show. Events are kept for an hour."""
-    about = f"involvedObject.kind=Node,involvedObject.name={node['metadata']['name']}"
-    events = yield from items(EVENTS, "default", fields=about)
-    event = max((one for one in events if one.get("reason") in STATIC), key=last_seen, default=None)
+    field_selector = f"involvedObject.kind=Node,involvedObject.name={node['metadata']['name']}"
+    events = yield from list_objects(EVENTS, "default", fields=field_selector)
+    event = max(
+        (candidate for candidate in events if candidate.get("reason") in STATIC_POD_REASONS),
+        key=event_timestamp,
+        default=None,
+    )
     if event is None:
         return None
     return Reason(
-        f"{title(NODES, node)} works, but reported a problem with a static pod at {last_seen(event)}: "
-        f"{sentence(event.get('message', ''))}",
+        f"{object_title(NODES, node)} works, but reported a problem with a static pod at {event_timestamp(event)}: "
+        f"{to_clause(event.get('message', ''))}",
         "Correct the manifest, unless that is done; the node reads it again by itself.",
     )
 
 
-def why_node(node: Object) -> Reason | None:
-    name, ready = title(NODES, node), condition(node, "Ready")
+def explain_node(node: Object) -> Reason | None:
+    name, ready = object_title(NODES, node), find_condition(node, "Ready")
     if ready is None:
         return Reason(f"{name} has never reported: no kubelet runs for it", "Start the node, or delete the object.")
     if ready["status"] == "Unknown":
         since = ready.get("lastTransitionTime", "")
         return Reason(
-            f"{name} has not been heard from since {since}: {sentence(ready.get('message', ''))}",
+            f"{name} has not been heard from since {since}: {to_clause(ready.get('message', ''))}",
             "Check the machine, its network and its kubelet. Its pods move elsewhere after five minutes.",
         )
     if ready["status"] != "True":
-        return Reason(f"{name} is not ready: {sentence(ready.get('message', ''))}", "Repair what it names there.")
-    for type, what in PRESSURE.items():
-        if is_true(node, type):
+        return Reason(f"{name} is not ready: {to_clause(ready.get('message', ''))}", "Repair what it names there.")
+    for type, resource in PRESSURE_RESOURCES.items():
+        if is_condition_true(node, type):
             return Reason(
-                f"{name} runs out of {what} ({type}), so it evicts pods and takes no new ones", f"Free {what}."
+                f"{name} runs out of {resource} ({type}), so it evicts pods and takes no new ones", f"Free {resource}."
             )
     if node["spec"].get("unschedulable"):
         return Reason(
@@ -50,7 +62,7 @@ def why_node(node: Object) -> Reason | None:
     taints = [taint for taint in node["spec"].get("taints") or () if taint["effect"] != "PreferNoSchedule"]
     if taints:
         return Reason(
-            f"{name} takes only pods that tolerate {listing(map(taint_text, taints))} (spec.taints)",
+            f"{name} takes only pods that tolerate {format_names(map(format_taint, taints))} (spec.taints)",
             f"Add a toleration to these pods, or: kubectl taint nodes {node['metadata']['name']} {taints[0]['key']}-",
         )
     return None

@@ -8,9 +8,9 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.kinds import CERTIFICATESIGNINGREQUESTS, RESOURCEQUOTAS, Kind
 from orchestrator.why.search import Reason
-from orchestrator.why.text import place, sentence, title
+from orchestrator.why.text import namespace_flag, object_title, to_clause
 
-GOOD = (
+HEALTHY_CONDITIONS = (
     "NamesAccepted",
     "Established",
     "Accepted",
@@ -24,7 +24,7 @@ GOOD = (
 """Types of conditions that are True on an object that works, the causes before their effects."""
 
 
-def why_quota(quota: Object) -> Reason | None:
+def explain_quota(quota: Object) -> Reason | None:
     status = quota.get("status") or {}
     used = status.get("used") or {}
     full = [
@@ -35,23 +35,23 @@ def why_quota(quota: Object) -> Reason | None:
     if not full:
         return None
     return Reason(
-        f"{title(RESOURCEQUOTAS, quota)} is used up: {', '.join(full)}",
+        f"{object_title(RESOURCEQUOTAS, quota)} is used up: {', '.join(full)}",
         f"Raise spec.hard, or delete what is not needed in {quota['metadata']['namespace']}.",
     )
 
 
-def why_request(request: Object) -> Reason | None:
+def explain_certificate_request(request: Object) -> Reason | None:
     """Explains a CertificateSigningRequest."""
-    name, status = title(CERTIFICATESIGNINGREQUESTS, request), request.get("status") or {}
-    found = {one["type"]: one for one in status.get("conditions") or ()}
+    name, status = object_title(CERTIFICATESIGNINGREQUESTS, request), request.get("status") or {}
+    conditions = {entry["type"]: entry for entry in status.get("conditions") or ()}
     for type in ("Denied", "Failed"):
-        if type in found:
-            message = sentence(found[type].get("message") or found[type].get("reason", ""))
+        if type in conditions:
+            message = to_clause(conditions[type].get("message") or conditions[type].get("reason", ""))
             return Reason(
                 f"{name} was {type.lower()}: {message}",
                 "Create another request.",
             )
-    if "Approved" not in found:
+    if "Approved" not in conditions:
         return Reason(
             f"{name} waits for an approval ({request['spec']['username']} asks for a certificate of "
             f"{request['spec']['signerName']})",
@@ -63,28 +63,29 @@ def why_request(request: Object) -> Reason | None:
     return None
 
 
-def why_conditions(kind: Kind, obj: Object) -> Reason | None:
+def explain_conditions(kind: Kind, obj: Object) -> Reason | None:
     """Explains an object of any kind, also a custom one, by its first condition that should be True and is not."""
-    found = {one["type"]: one for one in _conditions(obj) if one.get("status") != "True"}
-    for type in GOOD:
-        if type in found:
-            one = found[type]
-            detail = sentence(one.get("message") or one.get("reason") or "no message")
-            name = title(kind, obj)
+    failing = {entry["type"]: entry for entry in _iter_conditions(obj) if entry.get("status") != "True"}
+    for type in HEALTHY_CONDITIONS:
+        if type in failing:
+            entry = failing[type]
+            detail = to_clause(entry.get("message") or entry.get("reason") or "no message")
+            name = object_title(kind, obj)
             return Reason(
                 f"{name} is not {type}: {detail}",
-                f"Correct what it names, or read the log of its controller: kubectl describe{place(obj)} {name}",
+                "Correct what it names, or read the log of its controller: "
+                f"kubectl describe{namespace_flag(obj)} {name}",
             )
     return None
 
 
-def _conditions(obj: Object) -> Iterator[Object]:
+def _iter_conditions(obj: Object) -> Iterator[Object]:
     """The conditions of the object, and those that each parent of a route has set."""
     status = obj.get("status")
     if not isinstance(status, dict):
         return
     for part in (status, *(status.get("parents") or ())):
         conditions = part.get("conditions") if isinstance(part, dict) else None
-        for one in conditions if isinstance(conditions, list) else ():
-            if isinstance(one, dict) and isinstance(one.get("type"), str):
-                yield one
+        for entry in conditions if isinstance(conditions, list) else ():
+            if isinstance(entry, dict) and isinstance(entry.get("type"), str):
+                yield entry

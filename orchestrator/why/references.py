@@ -4,57 +4,65 @@ from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import SERVICEACCOUNTS, SERVICES, Kind
-from orchestrator.why.search import Reason, Search, get, lacks
-from orchestrator.why.service import why_service
-from orchestrator.why.text import title
+from orchestrator.why.search import Reason, Search, get_object, is_missing
+from orchestrator.why.service import explain_service
+from orchestrator.why.text import object_title
 
 RBAC, ADMISSION = "rbac.authorization.k8s.io", "admissionregistration.k8s.io"
-ROLES = {
+ROLE_KINDS = {
     "Role": Kind(RBAC, "v1", "roles", "Role"),
     "ClusterRole": Kind(RBAC, "v1", "clusterroles", "ClusterRole", False),
 }
-BINDINGS = (
+BINDING_KINDS = (
     Kind(RBAC, "v1", "rolebindings", "RoleBinding"),
     Kind(RBAC, "v1", "clusterrolebindings", "ClusterRoleBinding", False),
 )
-WEBHOOKS = (
+WEBHOOK_KINDS = (
     Kind(ADMISSION, "v1", "validatingwebhookconfigurations", "ValidatingWebhookConfiguration", False),
     Kind(ADMISSION, "v1", "mutatingwebhookconfigurations", "MutatingWebhookConfiguration", False),
 )
 
 
-def why_binding(kind: Kind, binding: Object) -> Search[Reason | None]:
-    name, wanted, namespace = title(kind, binding), binding["roleRef"], binding["metadata"].get("namespace", "")
-    role = ROLES[wanted["kind"]]
-    if (yield from lacks(role, wanted["name"], namespace if role.namespaced else "")):
+def explain_role_binding(kind: Kind, binding: Object) -> Search[Reason | None]:
+    name, role_ref, namespace = (
+        object_title(kind, binding),
+        binding["roleRef"],
+        binding["metadata"].get("namespace", ""),
+    )
+    role = ROLE_KINDS[role_ref["kind"]]
+    if (yield from is_missing(role, role_ref["name"], namespace if role.namespaced else "")):
         return Reason(
-            f"{name} grants nothing: {role.kind.lower()}/{wanted['name']} (roleRef) does not exist",
+            f"{name} grants nothing: {role.kind.lower()}/{role_ref['name']} (roleRef) does not exist",
             "Create the role, or create the binding again with the right kind and name: roleRef cannot be changed.",
         )
     for subject in binding.get("subjects") or ():
-        place = subject.get("namespace") or namespace
-        if subject["kind"] == "ServiceAccount" and (yield from lacks(SERVICEACCOUNTS, subject["name"], place)):
+        subject_namespace = subject.get("namespace") or namespace
+        if subject["kind"] == "ServiceAccount" and (
+            yield from is_missing(SERVICEACCOUNTS, subject["name"], subject_namespace)
+        ):
             return Reason(
-                f"{name} is for serviceaccount/{subject['name']} (subjects), which does not exist in {place}",
-                f"Correct its name or namespace, or: kubectl create serviceaccount -n {place} {subject['name']}",
+                f"{name} is for serviceaccount/{subject['name']} (subjects), "
+                f"which does not exist in {subject_namespace}",
+                "Correct its name or namespace, or: "
+                f"kubectl create serviceaccount -n {subject_namespace} {subject['name']}",
             )
     return None
 
 
-def why_webhooks(kind: Kind, configuration: Object) -> Search[Reason | None]:
+def explain_webhooks(kind: Kind, configuration: Object) -> Search[Reason | None]:
     for hook in configuration.get("webhooks") or ():
-        wanted = hook["clientConfig"].get("service")
-        if wanted is None:
+        service_ref = hook["clientConfig"].get("service")
+        if service_ref is None:
             continue
         effect = "ignored" if hook.get("failurePolicy") == "Ignore" else "unreachable, so requests that it matches fail"
-        said = f"the webhook {hook['name']} of {title(kind, configuration)} is {effect}"
-        if (yield from lacks(SERVICES, wanted["name"], wanted["namespace"])):
+        prefix = f"the webhook {hook['name']} of {object_title(kind, configuration)} is {effect}"
+        if (yield from is_missing(SERVICES, service_ref["name"], service_ref["namespace"])):
             return Reason(
-                f"{said}: service/{wanted['name']} (clientConfig) does not exist in {wanted['namespace']}",
-                f"Install its server again, or: kubectl delete {title(kind, configuration)}",
+                f"{prefix}: service/{service_ref['name']} (clientConfig) does not exist in {service_ref['namespace']}",
+                f"Install its server again, or: kubectl delete {object_title(kind, configuration)}",
             )
-        service = yield from get(SERVICES, wanted["name"], wanted["namespace"])
-        found = None if service is None else (yield from why_service(service))
-        if found is not None and "has no endpoints" in found.sentence:
-            return Reason(f"{said}: {found.sentence}", found.next)
+        service = yield from get_object(SERVICES, service_ref["name"], service_ref["namespace"])
+        reason = None if service is None else (yield from explain_service(service))
+        if reason is not None and "has no endpoints" in reason.sentence:
+            return Reason(f"{prefix}: {reason.sentence}", reason.next)
     return None

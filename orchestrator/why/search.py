@@ -13,8 +13,8 @@ from orchestrator.client.kinds import Kind
 Result = TypeVar("Result")
 
 
-class Read(msgspec.Struct, frozen=True):
-    """One request. With a name the answer is the object, or None; without one it is a list of objects."""
+class ReadObjects(msgspec.Struct, frozen=True):
+    """One request. With a name the response is the object, or None; without one it is a list of objects."""
 
     kind: Kind
     namespace: str = ""
@@ -23,7 +23,7 @@ class Read(msgspec.Struct, frozen=True):
     fields: str = ""
 
 
-class Lacks(msgspec.Struct, frozen=True):
+class CheckMissing(msgspec.Struct, frozen=True):
     """Whether an object is known not to exist. False also if the user may not read it."""
 
     kind: Kind
@@ -31,10 +31,10 @@ class Lacks(msgspec.Struct, frozen=True):
     name: str
 
 
-class ReadPast(msgspec.Struct, frozen=True):
+class ReadVersions(msgspec.Struct, frozen=True):
     """A request for the last versions of an object, oldest first, from ``/podium/v1/history``.
 
-    The object need not exist any more. The answer is an empty list if nothing is recorded.
+    The object need not exist any more. The response is an empty list if nothing is recorded.
     """
 
     kind: Kind
@@ -76,8 +76,8 @@ class ReadLog(msgspec.Struct, frozen=True):
     """Whether to read the log of the container's previous run instead of the current one."""
 
 
-Wanted = Read | Lacks | ReadPast | ReadChange | ReadLog
-Search = Generator[Wanted, Any, Result]
+ReadQuery = ReadObjects | CheckMissing | ReadVersions | ReadChange | ReadLog
+Search = Generator[ReadQuery, Any, Result]
 
 
 class Reason(msgspec.Struct, frozen=True):
@@ -94,49 +94,49 @@ class Reason(msgspec.Struct, frozen=True):
         return f"{self.sentence}. Next: {self.next}" if self.next else self.sentence
 
 
-def get(kind: Kind, name: str, namespace: str = "") -> Search[Object | None]:
+def get_object(kind: Kind, name: str, namespace: str = "") -> Search[Object | None]:
     """The object; None if it does not exist or may not be read."""
-    found: Object | None = yield Read(kind, namespace, name)
-    return found
+    obj: Object | None = yield ReadObjects(kind, namespace, name)
+    return obj
 
 
-def lacks(kind: Kind, name: str, namespace: str = "") -> Search[bool]:
-    missing: bool = yield Lacks(kind, namespace, name)
+def is_missing(kind: Kind, name: str, namespace: str = "") -> Search[bool]:
+    missing: bool = yield CheckMissing(kind, namespace, name)
     return missing
 
 
-def items(kind: Kind, namespace: str = "", *, labels: str = "", fields: str = "") -> Search[list[Object]]:
-    found: list[Object] = yield Read(kind, namespace, "", labels, fields)
-    return found
+def list_objects(kind: Kind, namespace: str = "", *, labels: str = "", fields: str = "") -> Search[list[Object]]:
+    objects: list[Object] = yield ReadObjects(kind, namespace, "", labels, fields)
+    return objects
 
 
-def past(kind: Kind, name: str, namespace: str = "") -> Search[list[Object]]:
-    found: list[Object] = yield ReadPast(kind, namespace, name)
-    return found
+def list_versions(kind: Kind, name: str, namespace: str = "") -> Search[list[Object]]:
+    versions: list[Object] = yield ReadVersions(kind, namespace, name)
+    return versions
 
 
-def log(pod: Object, container: str, *, previous: bool) -> Search[str]:
+def read_log(pod: Object, container: str, *, previous: bool) -> Search[str]:
     meta = pod["metadata"]
-    found: str = yield ReadLog(meta["namespace"], meta["name"], container, previous)
-    return found
+    text: str = yield ReadLog(meta["namespace"], meta["name"], container, previous)
+    return text
 
 
-def run(search: Search[Result], read: Callable[[Wanted], Any]) -> Result:
+def run_search(search: Search[Result], read: Callable[[ReadQuery], Any]) -> Result:
     """Perform a search with blocking reads."""
     try:
-        wanted = next(search)
+        query = next(search)
         while True:
-            wanted = search.send(read(wanted))
+            query = search.send(read(query))
     except StopIteration as end:
         result: Result = end.value
         return result
 
 
-async def run_async(search: Search[Result], read: Callable[[Wanted], Awaitable[Any]]) -> Result:
+async def run_search_async(search: Search[Result], read: Callable[[ReadQuery], Awaitable[Any]]) -> Result:
     try:
-        wanted = next(search)
+        query = next(search)
         while True:
-            wanted = search.send(await read(wanted))
+            query = search.send(await read(query))
     except StopIteration as end:
         result: Result = end.value
         return result

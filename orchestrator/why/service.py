@@ -16,72 +16,82 @@ from orchestrator.client.kinds import (
     SERVICES,
     STATEFULSETS,
 )
-from orchestrator.why.policy import why_isolated
-from orchestrator.why.search import Reason, Search, get, items, lacks
-from orchestrator.why.text import is_true, labels, latest_event, listing, pairs, place, title
-from orchestrator.why.workload import why_workload, worst
+from orchestrator.why.policy import explain_isolated_service
+from orchestrator.why.search import Reason, Search, get_object, is_missing, list_objects
+from orchestrator.why.text import (
+    find_latest_event,
+    format_labels,
+    format_names,
+    get_labels,
+    is_condition_true,
+    namespace_flag,
+    object_title,
+)
+from orchestrator.why.workload import explain_unready_pods, explain_workload
 
 
-def why_service(service: Object) -> Search[Reason | None]:
-    name, spec, namespace = title(SERVICES, service), service["spec"], service["metadata"]["namespace"]
+def explain_service(service: Object) -> Search[Reason | None]:
+    name, spec, namespace = object_title(SERVICES, service), service["spec"], service["metadata"]["namespace"]
     selector = spec.get("selector")
     if spec.get("type") == "ExternalName":
         return None
     if not selector:
-        return (yield from _by_hand(name, service))
-    pods = yield from items(PODS, namespace, labels=pairs(selector))
+        return (yield from _explain_selectorless(name, service))
+    pods = yield from list_objects(PODS, namespace, labels=format_labels(selector))
     if not pods:
-        resting = yield from _resting(name, selector, namespace)
-        if resting is not None:
-            return resting
-        everybody = yield from items(PODS, namespace)
-        elsewhere = yield from items(PODS, labels=pairs(selector))
-        return _no_match(name, selector, everybody, elsewhere)
-    wrong = _wrong_port(name, spec.get("ports") or (), pods)
-    if wrong is not None:
-        return wrong
-    if any(is_true(pod, "Ready") for pod in pods) or spec.get("publishNotReadyAddresses"):
-        return (yield from why_isolated(name, service, pods)) or (yield from _no_address(name, service))
-    found = yield from worst(pods)
-    if found is None:
+        idle_reason = yield from _explain_podless_workload(name, selector, namespace)
+        if idle_reason is not None:
+            return idle_reason
+        namespace_pods = yield from list_objects(PODS, namespace)
+        elsewhere = yield from list_objects(PODS, labels=format_labels(selector))
+        return _explain_unmatched_selector(name, selector, namespace_pods, elsewhere)
+    port_reason = _explain_port_mismatch(name, spec.get("ports") or (), pods)
+    if port_reason is not None:
+        return port_reason
+    if any(is_condition_true(pod, "Ready") for pod in pods) or spec.get("publishNotReadyAddresses"):
+        return (yield from explain_isolated_service(name, service, pods)) or (
+            yield from _explain_missing_address(name, service)
+        )
+    reason = yield from explain_unready_pods(pods)
+    if reason is None:
         return Reason(
             f"{name} has no endpoints: none of its {len(pods)} pods is ready yet", "Wait until one has started."
         )
-    return Reason(f"{name} has no endpoints, because {found.sentence}", found.next, (name, *found.path))
+    return Reason(f"{name} has no endpoints, because {reason.sentence}", reason.next, (name, *reason.path))
 
 
-def _no_address(name: str, service: Object) -> Search[Reason | None]:
+def _explain_missing_address(name: str, service: Object) -> Search[Reason | None]:
     spec = service["spec"]
     if spec.get("type") != "LoadBalancer":
         return None
     if ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress"):
         return None
-    lacking = f"{name} has no external address"
-    if (yield from latest_event(service, "NoAddress")) is not None:
+    prefix = f"{name} has no external address"
+    if (yield from find_latest_event(service, "NoAddress")) is not None:
         if spec.get("loadBalancerIP"):
-            why = f"{spec['loadBalancerIP']} (spec.loadBalancerIP) is not a free one of the setting"
+            cause = f"{spec['loadBalancerIP']} (spec.loadBalancerIP) is not a free one of the setting"
             return Reason(
-                f"{lacking}: {why} loadBalancerAddresses", "Remove spec.loadBalancerIP, or extend the setting."
+                f"{prefix}: {cause} loadBalancerAddresses", "Remove spec.loadBalancerIP, or extend the setting."
             )
         return Reason(
-            f"{lacking}: all of the setting loadBalancerAddresses are in use",
+            f"{prefix}: all of the setting loadBalancerAddresses are in use",
             "Delete another Service of type LoadBalancer, or extend the setting.",
         )
-    wanted = f"of the class {spec['loadBalancerClass']} " if spec.get("loadBalancerClass") else ""
-    ports = listing(str(port["nodePort"]) for port in spec.get("ports") or () if port.get("nodePort"))
+    class_text = f"of the class {spec['loadBalancerClass']} " if spec.get("loadBalancerClass") else ""
+    ports = format_names(str(port["nodePort"]) for port in spec.get("ports") or () if port.get("nodePort"))
     return Reason(
-        f"{lacking}: nothing in the cluster provides load balancers {wanted}(spec.type LoadBalancer)",
+        f"{prefix}: nothing in the cluster provides load balancers {class_text}(spec.type LoadBalancer)",
         f"Install a load balancer controller, or use the port {ports} of any node.",
     )
 
 
-def _by_hand(name: str, service: Object) -> Search[Reason | None]:
+def _explain_selectorless(name: str, service: Object) -> Search[Reason | None]:
     """Explains a Service without a selector, whose EndpointSlices are not written by the cluster."""
     meta = service["metadata"]
-    slices = yield from items(
-        ENDPOINTSLICES, meta["namespace"], labels=pairs({"kubernetes.io/service-name": meta["name"]})
+    slices = yield from list_objects(
+        ENDPOINTSLICES, meta["namespace"], labels=format_labels({"kubernetes.io/service-name": meta["name"]})
     )
-    if any(one.get("endpoints") for one in slices) or meta["name"] == "kubernetes":
+    if any(endpoint_slice.get("endpoints") for endpoint_slice in slices) or meta["name"] == "kubernetes":
         return None
     return Reason(
         f"{name} has no endpoints: it has no spec.selector, and no EndpointSlice names it",
@@ -89,70 +99,82 @@ def _by_hand(name: str, service: Object) -> Search[Reason | None]:
     )
 
 
-def _resting(name: str, selector: Object, namespace: str) -> Search[Reason | None]:
+def _explain_podless_workload(name: str, selector: Object, namespace: str) -> Search[Reason | None]:
     """Finds a workload whose pods the Service would select, but which has no pods."""
     for kind in (DEPLOYMENTS, STATEFULSETS, DAEMONSETS):
-        for one in (yield from items(kind, namespace)):
-            if selector.items() <= labels(one["spec"]["template"]).items():
-                found = yield from why_workload(kind, one)
-                if found is not None:
-                    return Reason(f"{name} has no endpoints, because {found.sentence}", found.next, (name, *found.path))
+        for workload in (yield from list_objects(kind, namespace)):
+            if selector.items() <= get_labels(workload["spec"]["template"]).items():
+                reason = yield from explain_workload(kind, workload)
+                if reason is not None:
+                    return Reason(
+                        f"{name} has no endpoints, because {reason.sentence}", reason.next, (name, *reason.path)
+                    )
     return None
 
 
-def _no_match(name: str, selector: Object, pods: Sequence[Object], elsewhere: Sequence[Object]) -> Reason:
+def _explain_unmatched_selector(
+    name: str, selector: Object, pods: Sequence[Object], elsewhere: Sequence[Object]
+) -> Reason:
     """Explains a selector that matches no pod. Names the closest pod, because usually one label is misspelt."""
 
-    def shared(pod: Object) -> int:
+    def score_similarity(pod: Object) -> int:
         labels = pod["metadata"].get("labels") or {}
         equal = [key for key, value in selector.items() if labels.get(key) == value]
         return 2 * len(equal) + len(labels.keys() & selector.keys())
 
-    near = max(pods, key=shared, default=None)
+    closest = max(pods, key=score_similarity, default=None)
     hint = ""
-    if near is not None and shared(near):
-        hint = f"; {title(PODS, near)} has {pairs({key: near['metadata']['labels'].get(key, '') for key in selector})}"
+    if closest is not None and score_similarity(closest):
+        hint = (
+            f"; {object_title(PODS, closest)} has "
+            f"{format_labels({key: closest['metadata']['labels'].get(key, '') for key in selector})}"
+        )
     elif elsewhere:
-        places = listing(pod["metadata"]["namespace"] for pod in elsewhere)
+        namespaces = format_names(pod["metadata"]["namespace"] for pod in elsewhere)
         return Reason(
-            f"{name} has no endpoints: pods with {pairs(selector)} run in another namespace only ({places})",
+            f"{name} has no endpoints: pods with {format_labels(selector)} run "
+            f"in another namespace only ({namespaces})",
             "Create the Service in the namespace of its pods.",
         )
     return Reason(
-        f"{name} has no endpoints: no pod has the labels of spec.selector {pairs(selector)}{hint}",
+        f"{name} has no endpoints: no pod has the labels of spec.selector {format_labels(selector)}{hint}",
         "Correct spec.selector, or the labels of the pod template.",
     )
 
 
-def _wrong_port(name: str, ports: Sequence[Object], pods: Sequence[Object]) -> Reason | None:
-    declared = [port for pod in pods for port in _ports(pod)]
+def _explain_port_mismatch(name: str, ports: Sequence[Object], pods: Sequence[Object]) -> Reason | None:
+    declared = [port for pod in pods for port in _list_container_ports(pod)]
     names, numbers = {port.get("name") for port in declared}, {port["containerPort"] for port in declared}
     for port in ports:
         target = port.get("targetPort", port["port"])
         if isinstance(target, str) and target not in names:
             return Reason(
                 f"{name} has no endpoints for port {port['port']}: no container has a port named {target} (targetPort)",
-                f"Correct targetPort; the pods have {listing(str(one) for one in names if one)}.",
+                "Correct targetPort; "
+                f"the pods have {format_names(str(port_name) for port_name in names if port_name)}.",
             )
         if isinstance(target, int) and numbers and target not in numbers:
             return Reason(
                 f"{name} sends port {port['port']} to {target} (targetPort), and its pods declare "
-                f"{listing(str(one) for one in numbers)} only",
+                f"{format_names(str(number) for number in numbers)} only",
                 "Correct targetPort, unless a program listens there that containerPort does not mention.",
             )
         protocols = {
-            one.get("protocol", "TCP") for one in declared if target in (one.get("name"), one["containerPort"])
+            container_port.get("protocol", "TCP")
+            for container_port in declared
+            if target in (container_port.get("name"), container_port["containerPort"])
         }
         if protocols and port.get("protocol", "TCP") not in protocols:
             return Reason(
                 f"{name} sends port {port['port']} by {port.get('protocol', 'TCP')} (protocol), and its pods declare "
-                f"{target} for {listing(protocols)} only",
+                f"{target} for {format_names(protocols)} only",
                 "Correct the protocol of the Service's port.",
             )
         others = [pod for pod in pods if isinstance(target, str) and not _has_port(pod, target)]
         if others:
             return Reason(
-                f"{name} also selects {listing(title(PODS, pod) for pod in others)} (spec.selector), where no port is "
+                f"{name} also selects {format_names(object_title(PODS, pod) for pod in others)} (spec.selector), "
+                "where no port is "
                 f"named {target} (targetPort)",
                 "Add a label to spec.selector that tells the applications apart, or name the port in these pods.",
             )
@@ -160,72 +182,74 @@ def _wrong_port(name: str, ports: Sequence[Object], pods: Sequence[Object]) -> R
 
 
 def _has_port(pod: Object, name: str) -> bool:
-    return any(port.get("name") == name for port in _ports(pod))
+    return any(port.get("name") == name for port in _list_container_ports(pod))
 
 
-def _ports(pod: Object) -> list[Object]:
+def _list_container_ports(pod: Object) -> list[Object]:
     """The ports of all containers, including init containers, because sidecars are init containers."""
     containers = (*pod["spec"]["containers"], *(pod["spec"].get("initContainers") or ()))
     return [port for container in containers for port in container.get("ports") or ()]
 
 
-def why_endpoints(obj: Object) -> Search[Reason | None]:
+def explain_endpoints(obj: Object) -> Search[Reason | None]:
     """Explains Endpoints or an EndpointSlice by the state of its Service."""
     meta = obj["metadata"]
-    service = yield from get(SERVICES, labels(obj).get("kubernetes.io/service-name", meta["name"]), meta["namespace"])
-    return None if service is None else (yield from why_service(service))
+    service = yield from get_object(
+        SERVICES, get_labels(obj).get("kubernetes.io/service-name", meta["name"]), meta["namespace"]
+    )
+    return None if service is None else (yield from explain_service(service))
 
 
-def why_ingress(ingress: Object) -> Search[Reason | None]:
-    name, spec, namespace = title(INGRESSES, ingress), ingress["spec"], ingress["metadata"]["namespace"]
+def explain_ingress(ingress: Object) -> Search[Reason | None]:
+    name, spec, namespace = object_title(INGRESSES, ingress), ingress["spec"], ingress["metadata"]["namespace"]
     paths = [path for rule in spec.get("rules") or () for path in (rule.get("http") or {}).get("paths") or ()]
     backends = [path["backend"] for path in paths] + ([spec["defaultBackend"]] if spec.get("defaultBackend") else [])
     for backend in backends:
-        wanted = backend.get("service")
-        if wanted is None:
+        service_ref = backend.get("service")
+        if service_ref is None:
             continue
-        service = yield from get(SERVICES, wanted["name"], namespace)
+        service = yield from get_object(SERVICES, service_ref["name"], namespace)
         if service is None:
-            if not (yield from lacks(SERVICES, wanted["name"], namespace)):
+            if not (yield from is_missing(SERVICES, service_ref["name"], namespace)):
                 continue
             return Reason(
-                f"{name} leads to service/{wanted['name']}, which does not exist in {namespace}",
+                f"{name} leads to service/{service_ref['name']}, which does not exist in {namespace}",
                 "Create the Service, or correct the backend.",
             )
         ports = {value for port in service["spec"].get("ports") or () for value in (port["port"], port.get("name"))}
-        port = wanted.get("port") or {}
-        asked = port.get("number", port.get("name"))
-        if asked not in ports:
+        port = service_ref.get("port") or {}
+        requested_port = port.get("number", port.get("name"))
+        if requested_port not in ports:
             return Reason(
-                f"{name} leads to port {asked} of service/{wanted['name']}, which has "
-                f"{listing(str(one['port']) for one in service['spec'].get('ports') or ())}",
+                f"{name} leads to port {requested_port} of service/{service_ref['name']}, which has "
+                f"{format_names(str(service_port['port']) for service_port in service['spec'].get('ports') or ())}",
                 "Correct the port of the backend.",
             )
-        found = yield from why_service(service)
-        if found is not None:
-            return Reason(found.sentence, found.next, (name, *found.path))
-    for one in spec.get("tls") or ():
-        secret = one.get("secretName")
-        if secret and (yield from lacks(SECRETS, secret, namespace)):
+        reason = yield from explain_service(service)
+        if reason is not None:
+            return Reason(reason.sentence, reason.next, (name, *reason.path))
+    for tls in spec.get("tls") or ():
+        secret = tls.get("secretName")
+        if secret and (yield from is_missing(SECRETS, secret, namespace)):
             return Reason(
                 f"{name} has no certificate: secret/{secret} (spec.tls) does not exist in {namespace}",
-                f"kubectl create secret tls{place(ingress)} {secret} --cert=FILE --key=FILE",
+                f"kubectl create secret tls{namespace_flag(ingress)} {secret} --cert=FILE --key=FILE",
             )
     if not ((ingress.get("status") or {}).get("loadBalancer") or {}).get("ingress"):
-        return (yield from _unserved(name, spec.get("ingressClassName")))
+        return (yield from _explain_unserved_ingress(name, spec.get("ingressClassName")))
     return None
 
 
-def _unserved(name: str, wanted: str | None) -> Search[Reason]:
-    known = [one["metadata"]["name"] for one in (yield from items(INGRESSCLASSES))]
-    if wanted and wanted not in known:
+def _explain_unserved_ingress(name: str, class_name: str | None) -> Search[Reason]:
+    known = [ingress_class["metadata"]["name"] for ingress_class in (yield from list_objects(INGRESSCLASSES))]
+    if class_name and class_name not in known:
         return Reason(
-            f"{name} has no address: ingressclass/{wanted} (spec.ingressClassName) does not exist; "
-            f"there is {listing(known)}",
+            f"{name} has no address: ingressclass/{class_name} (spec.ingressClassName) does not exist; "
+            f"there is {format_names(known)}",
             "Correct spec.ingressClassName, or install the controller of that class.",
         )
     return Reason(
-        f"{name} has no address: no controller serves it (ingressClassName {wanted or 'is not set'}; "
-        f"there is {listing(known)})",
+        f"{name} has no address: no controller serves it (ingressClassName {class_name or 'is not set'}; "
+        f"there is {format_names(known)})",
         "Install an ingress controller, and name its class.",
     )

@@ -24,7 +24,7 @@ from actors import (
     temporary,
 )
 from actors.dead_letters import LOG_BURST, DeadLetter
-from actors.mailbox import DEFAULT_CAPACITY, NO_MAIL
+from actors.mailbox import DEFAULT_CAPACITY, EMPTY_QUEUE
 from tests.actors.cast import Add, Counter, Sleep, Total
 
 
@@ -286,7 +286,7 @@ async def test_an_actor_that_seldom_has_mail_keeps_no_queue_and_loses_nothing() 
             await asyncio.sleep(2.0)
             await ref.tell(Note("alone", first - 1))
             await asyncio.sleep(0.1)
-            assert cell.box.normal is NO_MAIL
+            assert cell.box.normal is EMPTY_QUEUE
             assert ref.tell_nowait(Note("slow", first))
             await asyncio.sleep(0.1)
             taken = [ref.tell_nowait(Note("", first + number)) for number in (1, 2, 3, 4)]
@@ -294,4 +294,4 @@ async def test_an_actor_that_seldom_has_mail_keeps_no_queue_and_loses_nothing() 
             await ref.tell(Note("", first + 5))
         await asyncio.sleep(2.0)
     assert seen == [first + number for first in (10, 20, 30) for number in (-1, 0, 1, 2, 3, 5)]
-    assert not NO_MAIL
+    assert not EMPTY_QUEUE

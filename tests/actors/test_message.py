@@ -90,7 +90,7 @@ async def test_unknown_fields_are_ignored_and_missing_ones_take_their_defaults()
     async with System() as system:
         codec = system.codec
         body = msgpack.packb({"number": 1, "from_the_future": "x"})
-        assert codec.decoder(Old)(body) == Old(1, 7)
+        assert codec.get_decoder(Old)(body) == Old(1, 7)
 
 
 async def test_a_body_that_does_not_fit_becomes_a_dead_letter_and_refuses_the_asker() -> None:

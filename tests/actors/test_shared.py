@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from actors import Actor, Ref, Shared, System
-from actors.codec import Frame, Parted, body_of
+from actors.codec import Frame, SplitBody, contiguous_body
 from actors.testing import Probe
 from tests.actors.remoting.nodes import two_nodes
 
@@ -53,11 +53,11 @@ async def test_a_frame_is_bytes_though_its_message_is_handed_over() -> None:
         probe.ref.hand(News(1, TEXT))
         probe.ref.hand(News(2, TEXT))
         await probe.get(News)
-        parted = [frame for frame in seen if isinstance(frame[2], Parted)]
+        parted = [frame for frame in seen if isinstance(frame[2], SplitBody)]
         assert len(parted) == 2
         assert all(isinstance(piece, bytes) for frame in parted for piece in frame)
         assert max(len(piece) for frame in parted for piece in frame) < 100
-        assert [system.codec.encode(system.codec.decode(frame)) for frame in parted] == [*map(body_of, parted)]
+        assert [system.codec.encode(system.codec.decode(frame)) for frame in parted] == [*map(contiguous_body, parted)]
 
 
 async def test_a_handed_message_to_nobody_is_a_dead_letter() -> None:
@@ -89,4 +89,4 @@ async def test_it_reaches_another_node_handed_or_forwarded() -> None:
 async def test_a_type_without_bytes_at_its_end_is_not_taken() -> None:
     async with System() as system:
         with pytest.raises(TypeError, match="expected a memoryview as the last field, found list"):
-            system.codec.decoder(Gossip)
+            system.codec.get_decoder(Gossip)

@@ -29,7 +29,7 @@ from actors import (
     wait,
 )
 from actors.mailbox import Overflow
-from actors.topic import by_field
+from actors.topic import build_field_key
 
 
 class Item(Tell):
@@ -148,7 +148,7 @@ async def queue_up(stream: Stream, number: int) -> asyncio.Task[None]:
 
 @pytest.mark.parametrize(
     ("overflow", "expected"),
-    [(drop_oldest, [0, 4, 5, 6]), (drop_newest, [0, 1, 2, 3]), (keep_latest(by_field("key")), [0, 6, 5])],
+    [(drop_oldest, [0, 4, 5, 6]), (drop_newest, [0, 1, 2, 3]), (keep_latest(build_field_key("key")), [0, 6, 5])],
 )
 async def test_a_full_stream_drops_as_its_policy_says(overflow: Overflow, expected: list[int]) -> None:
     """SEMANTICS 13.3"""

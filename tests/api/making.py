@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.api.check import check
-from orchestrator.api.rules import rules
-from orchestrator.api.schema import schema
-from orchestrator.apimachinery.apply import update_managed
-from orchestrator.apimachinery.copying import deep
+from orchestrator.api.check import check_and_prune
+from orchestrator.api.rules import find_rules
+from orchestrator.api.schema import load_schema
+from orchestrator.apimachinery.apply import update_managed_fields
+from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.field import FieldError
 from tests.oracle.cases import NAMESPACE
 
@@ -18,13 +18,17 @@ NOW = 1_800_000_000.0
 def make(body: dict[str, Any], api_version: str, kind: str) -> tuple[dict[str, Any], list[FieldError]]:
     """The object as it would be stored, and its validation errors."""
     group, _, version = api_version.rpartition("/")
-    type, its = schema().type(group, version, kind), rules(group, kind)
-    obj: dict[str, Any] = deep(check({"apiVersion": api_version, "kind": kind, **deep(body)}, type).obj)
+    type, its = load_schema().type(group, version, kind), find_rules(group, kind)
+    obj: dict[str, Any] = deep_copy(
+        check_and_prune({"apiVersion": api_version, "kind": kind, **deep_copy(body)}, type).obj
+    )
     meta = obj.setdefault("metadata", {})
     if its.namespaced:
         meta["namespace"] = NAMESPACE
     its.default(obj)
-    managed = update_managed(None, obj, type, "Python-urllib", version=api_version, now=NOW, reset=its.reset_fields())
+    managed = update_managed_fields(
+        None, obj, type, "Python-urllib", version=api_version, now=NOW, reset=its.reset_fields()
+    )
     meta["uid"] = "00000000-0000-0000-0000-000000000001"
     meta["creationTimestamp"], meta["resourceVersion"] = "2027-01-15T07:59:57Z", "1"
     its.prepare_create(obj)

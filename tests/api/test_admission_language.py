@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.admission_cel import activation, language
-from orchestrator.api.admission_terms import BOOL, PATCH, TEXT, OutOfBudget, Returns, Scope
+from orchestrator.api.admission_cel import create_activation, get_admission_compiler
+from orchestrator.api.admission_terms import BOOL, PATCH, TEXT, OutOfBudget, PolicyScope, ResultTypes
 from orchestrator.api.cel.errors import CelError
 
 REQUEST = {
@@ -37,8 +37,10 @@ class Asked:
         return "may read" if check["verb"] == "get" else None
 
 
-def evaluated(text: str, scope: Scope | None = None, returns: Returns = (), asked: Asked | None = None) -> Any:
-    value, problem = activation(scope, VALUES, asked or Asked()).evaluate(text, returns)
+def evaluated(
+    text: str, scope: PolicyScope | None = None, returns: ResultTypes = (), asked: Asked | None = None
+) -> Any:
+    value, problem = create_activation(scope, VALUES, asked or Asked()).evaluate(text, returns)
     return problem or value
 
 
@@ -81,7 +83,7 @@ def test_variables_are_evaluated_once_and_only_if_they_are_needed() -> None:
         ("both", "variables.may && variables.may"),
         ("wrong", "object.nothing"),
     )
-    scope = Scope(variables=variables)
+    scope = PolicyScope(variables=variables)
     assert evaluated("variables.both && variables.may && (true || variables.wrong == 1)", scope, asked=asked) is True
     assert len(asked.checks) == 1
     problem = 'composited variable "wrong" fails to evaluate: no such key: nothing'
@@ -99,19 +101,19 @@ def test_variables_are_evaluated_once_and_only_if_they_are_needed() -> None:
         ("Object{}", BOOL, "undeclared reference to 'Object'"),
     ],
 )
-def test_what_does_not_compile(text: str, returns: Returns, message: str) -> None:
+def test_what_does_not_compile(text: str, returns: ResultTypes, message: str) -> None:
     with pytest.raises(CelError, match=message):
-        language(Scope()).compile(text, returns)
+        get_admission_compiler(PolicyScope()).compile(text, returns)
 
 
 def test_patches_are_json() -> None:
     value = "Object.spec{n: 1u, ?m: object.?nothing}"
     text = f"[JSONPatch{{op: 'add', path: '/a/' + jsonpatch.escapeKey('x/y'), value: {value}}}]"
-    assert evaluated(text, Scope(), PATCH) == [{"op": "add", "path": "/a/x~1y", "value": {"n": 1}}]
+    assert evaluated(text, PolicyScope(), PATCH) == [{"op": "add", "path": "/a/x~1y", "value": {"n": 1}}]
 
 
 def test_all_expressions_together_may_not_cost_too_much() -> None:
-    evaluation = activation(None, VALUES, Asked())
+    evaluation = create_activation(None, VALUES, Asked())
     text = "authorizer.path('/x').check('get').allowed()"
     for _ in range(28):
         assert evaluation.evaluate(text, BOOL) == (True, "")
@@ -126,5 +128,5 @@ def test_one_expression_makes_two_access_checks_at_most() -> None:
 
 
 def test_the_last_of_two_variables_with_one_name_holds() -> None:
-    assert evaluated("variables.n", Scope(False, (("n", "1"), ("n", "2")))) == 2
-    assert "depends on itself" in evaluated("variables.n", Scope(False, (("n", "1"), ("n", "variables.n + 1"))))
+    assert evaluated("variables.n", PolicyScope(False, (("n", "1"), ("n", "2")))) == 2
+    assert "depends on itself" in evaluated("variables.n", PolicyScope(False, (("n", "1"), ("n", "variables.n + 1"))))

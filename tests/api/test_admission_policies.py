@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.rules import rules
+from orchestrator.api.rules import find_rules
 
 RULE = {"apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"], "operations": ["CREATE"]}
 CONSTRAINTS = {"resourceRules": [RULE]}
@@ -16,7 +16,7 @@ MUTATING = {"matchConstraints": CONSTRAINTS, "mutations": [PATCH], "reinvocation
 
 
 def faults(kind: str, spec: dict[str, Any]) -> list[str]:
-    its = rules("admissionregistration.k8s.io", kind)
+    its = find_rules("admissionregistration.k8s.io", kind)
     obj: dict[str, Any] = {"metadata": {"name": "a"}, "spec": spec}
     its.default(obj)
     return [str(fault).removeprefix("spec.") for fault in its.validate(obj)]

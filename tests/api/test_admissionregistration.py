@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.rules import rules
+from orchestrator.api.rules import find_rules
 
 RULE = {"apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"], "operations": ["CREATE"]}
 WEBHOOK = {
@@ -20,7 +20,7 @@ LONG = "; desired format: https://host[/path]"
 
 
 def faults(**changes: Any) -> list[str]:
-    its = rules("admissionregistration.k8s.io", "MutatingWebhookConfiguration")
+    its = find_rules("admissionregistration.k8s.io", "MutatingWebhookConfiguration")
     obj: dict[str, Any] = {"metadata": {"name": "a"}, "webhooks": [{**WEBHOOK, **changes}]}
     its.default(obj)
     return [str(fault).removeprefix("webhooks[0].") for fault in its.validate(obj)]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.api.apps import check_stateful_set, default_stateful_set
+from orchestrator.api.apps import set_stateful_set_defaults, validate_stateful_set
 from orchestrator.apimachinery.encoded import Object
 from tests.api.making import make
 
@@ -25,16 +25,16 @@ def stateful_set(mounted: str) -> Object:
             "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": claim}],
         },
     }
-    default_stateful_set(obj)
+    set_stateful_set_defaults(obj)
     return obj
 
 
 def test_a_container_may_mount_a_claim_template() -> None:
-    assert check_stateful_set(stateful_set("data")) == []
+    assert validate_stateful_set(stateful_set("data")) == []
 
 
 def test_a_mount_without_volume_and_claim_template_is_refused() -> None:
-    assert [one.field for one in check_stateful_set(stateful_set("other"))] == [
+    assert [one.field for one in validate_stateful_set(stateful_set("other"))] == [
         "spec.template.spec.containers[0].volumeMounts[0].name"
     ]
 

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.check import Checked, check
-from orchestrator.api.schema import schema
+from orchestrator.api.check import DecodeResult, check_and_prune
+from orchestrator.api.schema import load_schema
 
 POD: dict[str, Any] = {
     "apiVersion": "v1",
@@ -31,15 +31,15 @@ POD: dict[str, Any] = {
 }
 
 
-def checked(obj: Any, group: str = "", version: str = "v1", kind: str = "Pod") -> Checked:
-    return check(obj, schema().type(group, version, kind))
+def checked(obj: Any, group: str = "", version: str = "v1", kind: str = "Pod") -> DecodeResult:
+    return check_and_prune(obj, load_schema().type(group, version, kind))
 
 
-def deployment(**spec: Any) -> Checked:
+def deployment(**spec: Any) -> DecodeResult:
     return checked({"metadata": {"name": "web"}, "spec": spec}, "apps", "v1", "Deployment")
 
 
-def config_map(**fields: Any) -> Checked:
+def config_map(**fields: Any) -> DecodeResult:
     return checked(fields, "", "v1", "ConfigMap")
 
 
@@ -156,7 +156,7 @@ def test_a_wrong_quantity_is_reported_as_kubernetes_does() -> None:
 
 
 def test_ports_may_be_numbers_or_names_and_nothing_else() -> None:
-    def port(value: Any) -> Checked:
+    def port(value: Any) -> DecodeResult:
         return checked({"spec": {"ports": [{"port": 80, "targetPort": value}]}}, kind="Service")
 
     assert port("http").errors == port(80).errors == []
@@ -190,7 +190,7 @@ def test_micro_times_keep_microseconds() -> None:
 
 
 def test_secrets_hold_base64() -> None:
-    def secret(value: Any) -> Checked:
+    def secret(value: Any) -> DecodeResult:
         return checked({"data": {"a": value}}, kind="Secret")
 
     assert secret("aGk=").errors == []
@@ -209,7 +209,7 @@ def crd(properties: Any) -> dict[str, Any]:
     return {"spec": {"group": "g", "scope": "Cluster", "names": names, "versions": versions}}
 
 
-def crd_checked(properties: Any) -> Checked:
+def crd_checked(properties: Any) -> DecodeResult:
     return checked(crd(properties), "apiextensions.k8s.io", "v1", "CustomResourceDefinition")
 
 

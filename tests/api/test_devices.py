@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.rules import rules
+from orchestrator.api.rules import find_rules
 
 GROUP = "resource.k8s.io"
 WANTED = {"deviceClassName": "gpu.example.com"}
@@ -14,7 +14,7 @@ SLICE = {"driver": "gpu.example.com", "nodeName": "n", "pool": {"name": "p", "ge
 
 
 def errors(kind: str, spec: dict[str, Any]) -> list[str]:
-    its = rules(GROUP, kind)
+    its = find_rules(GROUP, kind)
     meta = {"name": "a", **({"namespace": "b"} if its.namespaced else {})}
     obj = {"apiVersion": f"{GROUP}/v1", "kind": kind, "metadata": meta, "spec": spec}
     its.default(obj)

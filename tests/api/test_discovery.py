@@ -2,36 +2,36 @@
 
 from __future__ import annotations
 
-from orchestrator.api.check import check
+from orchestrator.api.check import check_and_prune
 from orchestrator.api.discovery import (
-    aggregated,
-    api_group,
-    api_group_list,
-    api_resource_list,
-    api_versions,
-    version_order,
+    build_aggregated_discovery,
+    build_api_group,
+    build_api_group_list,
+    build_api_resource_list,
+    build_api_versions,
+    version_sort_key,
 )
-from orchestrator.api.schema import Resource, schema
+from orchestrator.api.schema import Resource, load_schema
 
-RESOURCES = schema().resources
+RESOURCES = load_schema().resources
 WIDGETS = Resource("example.com", "v1beta1", "Widget", "widgets", "widget", True, verbs=("get",))
 
 
 def test_the_core_versions_name_the_address() -> None:
-    document = api_versions("10.0.0.1:6443")
+    document = build_api_versions("10.0.0.1:6443")
     assert document["versions"] == ["v1"]
     assert document["serverAddressByClientCIDRs"][0]["serverAddress"] == "10.0.0.1:6443"
 
 
 def test_groups_come_in_the_order_of_preference_and_custom_ones_last() -> None:
-    names = [group["name"] for group in api_group_list([*RESOURCES, WIDGETS])["groups"]]
+    names = [group["name"] for group in build_api_group_list([*RESOURCES, WIDGETS])["groups"]]
     assert names[:3] == ["apiregistration.k8s.io", "apps", "events.k8s.io"]
     assert names[-1] == "example.com"
     assert "" not in names
 
 
 def test_the_preferred_version_is_the_newest_stable_one() -> None:
-    group = api_group("autoscaling", RESOURCES)
+    group = build_api_group("autoscaling", RESOURCES)
     assert group is not None
     assert group["preferredVersion"] == {"groupVersion": "autoscaling/v2", "version": "v2"}
     assert [entry["version"] for entry in group["versions"]] == ["v2", "v1"]
@@ -39,16 +39,16 @@ def test_the_preferred_version_is_the_newest_stable_one() -> None:
 
 def test_versions_sort_as_kubernetes_prefers_them() -> None:
     given = ["v1alpha1", "foo", "v1", "v1beta1", "v2", "v10", "v1beta2"]
-    assert sorted(given, key=version_order) == ["v10", "v2", "v1", "v1beta2", "v1beta1", "v1alpha1", "foo"]
+    assert sorted(given, key=version_sort_key) == ["v10", "v2", "v1", "v1beta2", "v1beta1", "v1alpha1", "foo"]
 
 
 def test_a_group_or_version_without_resources_is_none() -> None:
-    assert api_group("example.com", RESOURCES) is None
-    assert api_resource_list("apps", "v2", RESOURCES) is None
+    assert build_api_group("example.com", RESOURCES) is None
+    assert build_api_resource_list("apps", "v2", RESOURCES) is None
 
 
 def test_the_resource_list_has_subresources_with_their_own_kind() -> None:
-    document = api_resource_list("", "v1", RESOURCES)
+    document = build_api_resource_list("", "v1", RESOURCES)
     assert document is not None
     assert document["groupVersion"] == "v1"
     by_name = {entry["name"]: entry for entry in document["resources"]}
@@ -59,16 +59,18 @@ def test_the_resource_list_has_subresources_with_their_own_kind() -> None:
 
 
 def test_the_aggregated_documents_hold_core_and_groups_apart() -> None:
-    (core,) = aggregated(RESOURCES, core=True)["items"]
+    (core,) = build_aggregated_discovery(RESOURCES, core=True)["items"]
     assert "name" not in core["metadata"]
     assert {entry["resource"] for entry in core["versions"][0]["resources"]} >= {"pods", "nodes"}
-    named = [item["metadata"]["name"] for item in aggregated([*RESOURCES, WIDGETS], core=False)["items"]]
+    named = [
+        item["metadata"]["name"] for item in build_aggregated_discovery([*RESOURCES, WIDGETS], core=False)["items"]
+    ]
     assert named[1] == "apps"
     assert named[-1] == "example.com"
 
 
 def test_an_aggregated_resource_tells_scope_and_subresources() -> None:
-    items = aggregated(RESOURCES, core=False)["items"]
+    items = build_aggregated_discovery(RESOURCES, core=False)["items"]
     apps = next(item for item in items if item["metadata"]["name"] == "apps")["versions"][0]
     deployments = next(entry for entry in apps["resources"] if entry["resource"] == "deployments")
     assert deployments["scope"] == "Namespaced"
@@ -79,12 +81,14 @@ def test_an_aggregated_resource_tells_scope_and_subresources() -> None:
 
 
 def test_the_documents_fit_their_own_types() -> None:
-    facts = schema()
+    facts = load_schema()
     for core in (True, False):
-        document = aggregated(RESOURCES, core=core)
-        outcome = check(document, facts.type("apidiscovery.k8s.io", "v2", "APIGroupDiscoveryList"))
+        document = build_aggregated_discovery(RESOURCES, core=core)
+        outcome = check_and_prune(document, facts.type("apidiscovery.k8s.io", "v2", "APIGroupDiscoveryList"))
         assert (outcome.unknown, outcome.errors) == ([], [])
-    for listed in (api_resource_list("", "v1", RESOURCES), api_group_list(RESOURCES)):
+    for listed in (build_api_resource_list("", "v1", RESOURCES), build_api_group_list(RESOURCES)):
         assert listed is not None
-        outcome = check(listed, facts.named(f"io.k8s.apimachinery.pkg.apis.meta.v1.{listed['kind']}"))
+        outcome = check_and_prune(
+            listed, facts.get_named_type(f"io.k8s.apimachinery.pkg.apis.meta.v1.{listed['kind']}")
+        )
         assert (outcome.unknown, outcome.errors) == ([], [])

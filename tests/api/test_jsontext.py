@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from orchestrator.api.jsontext import TextError, duplicates, parse, parse_strict
+from orchestrator.api.jsontext import BodyParseError, find_duplicate_keys, parse, parse_strict
 
 
 def test_the_last_of_two_equal_keys_counts() -> None:
@@ -46,17 +46,17 @@ def test_no_text_hides_a_duplicate() -> None:
     found = 0
     for _ in range(3000):
         body = text(4).encode()
-        expected = duplicates(body)
+        expected = find_duplicate_keys(body)
         assert parse_strict(body).duplicates == expected
         found += bool(expected)
     assert found > 100
 
 
 def test_the_same_duplicate_is_reported_once() -> None:
-    assert duplicates(b'{"a": 1, "a": 2, "a": 3}') == ['duplicate field "a"']
+    assert find_duplicate_keys(b'{"a": 1, "a": 2, "a": 3}') == ['duplicate field "a"']
 
 
 @pytest.mark.parametrize("body", [b"", b"{", b"{'a': 1}", b'{"a": NaN}', b"\xff", b"[" * 5000])
 def test_what_is_no_json_is_an_error_that_says_so(body: bytes) -> None:
-    with pytest.raises(TextError, match=r"^json: "):
+    with pytest.raises(BodyParseError, match=r"^json: "):
         parse_strict(body)

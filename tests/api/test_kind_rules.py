@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.rules import rules
-from orchestrator.api.schema import schema
+from orchestrator.api.rules import find_rules
+from orchestrator.api.schema import load_schema
 from orchestrator.api.strategy import Rules
-from orchestrator.apimachinery.copying import deep
+from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.field import FieldError
 from tests.api.making import NOW, make
 
@@ -21,8 +21,8 @@ TOKENS = {"spec": {"tokenRequests": [{"audience": "a"}]}}
 
 
 def made(kind: str, body: Body) -> tuple[Rules, Body, list[FieldError]]:
-    resource = next(each for each in schema().resources if each.kind == kind)
-    return rules(resource.group, kind), *make({"metadata": {"name": "a"}, **body}, resource.api_version, kind)
+    resource = next(each for each in load_schema().resources if each.kind == kind)
+    return find_rules(resource.group, kind), *make({"metadata": {"name": "a"}, **body}, resource.api_version, kind)
 
 
 def docker(text: str) -> Body:
@@ -120,7 +120,7 @@ def test_a_field_without_effect_is_dropped(kind: str, spec: Body, key: str) -> N
 )
 def test_an_object_stored_without_todays_defaults_can_be_updated(kind: str, spec: Body) -> None:
     its, new, _ = made(kind, {"spec": spec})
-    old = deep(new) | {"spec": new["spec"] | spec}
+    old = deep_copy(new) | {"spec": new["spec"] | spec}
     assert old["spec"] != new["spec"]
     assert its.validate_update(new, old) == []
 
@@ -137,12 +137,12 @@ def test_an_object_stored_before_a_rule_existed_can_be_updated(kind: str, body: 
     its, old, errors = made(kind, body)
     old["metadata"]["resourceVersion"] = "1"
     assert errors
-    assert its.validate_update(deep(old), old) == []
+    assert its.validate_update(deep_copy(old), old) == []
 
 
 def test_a_namespace_status_gets_its_phase_and_the_name_label() -> None:
     sent: Body = {"metadata": {"name": "a"}}
-    rules("", "Namespace").complete_status("v1", sent)
+    find_rules("", "Namespace").complete_status("v1", sent)
     assert (sent["status"], sent["metadata"]["labels"]) == ({"phase": "Active"}, {"kubernetes.io/metadata.name": "a"})
 
 
@@ -174,7 +174,7 @@ def test_a_row_has_these_cells_after_the_name(kind: str, body: Body, cells: list
 @pytest.mark.parametrize(("group", "kind"), [("", "Service"), ("networking.k8s.io", "Ingress")])
 def test_an_unusual_address_of_a_load_balancer_gets_a_warning(group: str, kind: str) -> None:
     entrances = [{"hostname": "example.com"}, {"ip": "2001:db8:0:0::1"}]
-    assert rules(group, kind).warn_status({"status": {"loadBalancer": {"ingress": entrances}}}) == [
+    assert find_rules(group, kind).warn_status({"status": {"loadBalancer": {"ingress": entrances}}}) == [
         'status.loadBalancer.ingress[1]: IPv6 address "2001:db8:0:0::1" should be in RFC 5952 canonical format '
         '("2001:db8::1")'
     ]
@@ -183,7 +183,7 @@ def test_an_unusual_address_of_a_load_balancer_gets_a_warning(group: str, kind: 
 def test_the_ratio_of_a_limit_range_fits_its_minimum_and_maximum() -> None:
     def errors(ratio: str) -> list[str]:
         limit = {"type": "Pod", "min": {"cpu": "500m"}, "max": {"cpu": "2"}, "maxLimitRequestRatio": {"cpu": ratio}}
-        return [each.detail for each in rules("", "LimitRange").check({"spec": {"limits": [limit]}})]
+        return [each.detail for each in find_rules("", "LimitRange").check({"spec": {"limits": [limit]}})]
 
     assert errors("4") == []
     assert errors("4100m") == ["ratio 4100m is greater than max/min = 4.000000"]

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.rules import rules
+from orchestrator.api.rules import find_rules
 
 METRIC = {"type": "Resource", "resource": {"name": "cpu", "target": {"type": "Available", "averageUtilization": 5}}}
 TARGET = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
@@ -40,7 +40,7 @@ EXTERNAL = {"type": "ExternalName", "externalName": "example.com"}
     ],
 )  # fmt: skip
 def test_a_mistake_is_named(group: str, kind: str, spec: dict[str, Any], wanted: str) -> None:
-    its = rules(group, kind)
+    its = find_rules(group, kind)
     meta = {"name": "a", **({"namespace": "b"} if its.namespaced else {})}
     obj = {"apiVersion": f"{group}/v2" if group == "autoscaling" else f"{group}/v1".strip("/"), "kind": kind}
     obj |= {"metadata": meta, "spec": spec}
@@ -63,5 +63,5 @@ def test_a_mistake_is_named(group: str, kind: str, spec: dict[str, Any], wanted:
 )  # fmt: skip
 def test_a_mistake_in_a_status_is_named(group: str, kind: str, status: dict[str, Any], wanted: str) -> None:
     meta = {"name": "a", "resourceVersion": "1"}
-    found = rules(group, kind).validate_status({"metadata": meta, "status": status}, {"metadata": meta})
+    found = find_rules(group, kind).validate_status({"metadata": meta, "status": status}, {"metadata": meta})
     assert [str(each) for each in found] == [wanted]

@@ -6,14 +6,14 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.rules import rules
+from orchestrator.api.rules import find_rules
 
 RBAC, CERTIFICATES = "rbac.authorization.k8s.io", "certificates.k8s.io"
 BUNDLE = {"trustBundle": "-----BEGIN CERTIFICATE-----"}
 
 
 def name_errors(group: str, kind: str, name: str, **fields: Any) -> list[str]:
-    its = rules(group, kind)
+    its = find_rules(group, kind)
     metadata = {"name": name, **({"namespace": "default"} if its.namespaced else {})}
     obj = {"kind": kind, "roleRef": {"kind": "Role", "name": "r"}, "metadata": metadata, **fields}
     return [error.detail for error in its.validate(obj) if str(error.field) == "metadata.name"]
@@ -66,6 +66,6 @@ def test_the_name_of_a_trust_bundle_begins_with_its_signer() -> None:
 def test_a_signer_has_a_domain_and_a_path(signer: str, errors: int) -> None:
     owners = {f"{owner}{part}": "a" for owner in ("pod", "serviceAccount", "node") for part in ("Name", "UID")}
     obj: Any = {"metadata": {"name": "r", "namespace": "default"}, "spec": {**owners, "signerName": signer}}
-    its = rules(CERTIFICATES, "PodCertificateRequest")
+    its = find_rules(CERTIFICATES, "PodCertificateRequest")
     its.default(obj)
     assert [str(error.field) for error in its.validate(obj)] == ["spec.signerName"] * errors

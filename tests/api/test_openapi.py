@@ -9,10 +9,10 @@ from typing import Any
 import orjson
 import pytest
 
-from orchestrator.api.openapi import fingerprint, openapi_v2, openapi_v3, openapi_v3_root
-from orchestrator.api.schema import Resource, Subresource, schema
+from orchestrator.api.openapi import build_openapi_v2, build_openapi_v3, build_openapi_v3_index, compute_fingerprint
+from orchestrator.api.schema import Resource, Subresource, load_schema
 
-RESOURCES = schema().resources
+RESOURCES = load_schema().resources
 WIDGETS = Resource(
     *("example.com", "v1", "Widget", "widgets", "widget", True),
     verbs=("create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"),
@@ -23,41 +23,41 @@ KIND = ("example.com", "v1", "Widget")
 
 @cache
 def document(path: str) -> dict[str, Any]:
-    made = openapi_v3(path, RESOURCES)
+    made = build_openapi_v3(path, RESOURCES)
     assert made is not None
     return made
 
 
 @cache
 def second() -> dict[str, Any]:
-    return openapi_v2(RESOURCES)
+    return build_openapi_v2(RESOURCES)
 
 
 def custom(schema: dict[str, Any] | None, version: int = 3) -> dict[str, Any]:
     if version == 2:
-        return openapi_v2([WIDGETS], {KIND: schema})
-    made = openapi_v3("apis/example.com/v1", [WIDGETS], {KIND: schema})
+        return build_openapi_v2([WIDGETS], {KIND: schema})
+    made = build_openapi_v3("apis/example.com/v1", [WIDGETS], {KIND: schema})
     assert made is not None
     return made
 
 
 def test_the_root_leads_to_every_group_and_version() -> None:
-    paths = openapi_v3_root(RESOURCES)["paths"]
+    paths = build_openapi_v3_index(RESOURCES)["paths"]
     assert {"api/v1", "apis/apps/v1", "apis/autoscaling/v2"} <= paths.keys()
     assert re.fullmatch(r"/openapi/v3/apis/apps/v1\?hash=[0-9A-F]{32}", paths["apis/apps/v1"]["serverRelativeURL"])
 
 
 def test_the_hash_changes_with_a_definition() -> None:
-    first = fingerprint([WIDGETS], {KIND: {"type": "object"}})
-    assert first == fingerprint([WIDGETS], {KIND: {"type": "object"}})
-    assert first != fingerprint([WIDGETS], {KIND: {"type": "object", "nullable": True}})
+    first = compute_fingerprint([WIDGETS], {KIND: {"type": "object"}})
+    assert first == compute_fingerprint([WIDGETS], {KIND: {"type": "object"}})
+    assert first != compute_fingerprint([WIDGETS], {KIND: {"type": "object", "nullable": True}})
 
 
 def test_what_is_not_served_has_no_document() -> None:
-    assert openapi_v3("apis/apps/v2", RESOURCES) is None
+    assert build_openapi_v3("apis/apps/v2", RESOURCES) is None
 
 
-@pytest.mark.parametrize("path", sorted(openapi_v3_root(RESOURCES)["paths"]))
+@pytest.mark.parametrize("path", sorted(build_openapi_v3_index(RESOURCES)["paths"]))
 def test_every_reference_of_a_document_leads_somewhere(path: str) -> None:
     text = orjson.dumps(document(path)).decode()
     wanted = set(re.findall(r"#/components/schemas/([\w.-]+)", text))
@@ -193,10 +193,10 @@ def test_type_and_metadata_of_a_custom_kind_have_the_descriptions_of_kubernetes(
 
 
 def test_the_fields_of_metadata_are_described_in_both_versions() -> None:
-    resources = schema().resources
-    third = openapi_v3("api/v1", resources)
+    resources = load_schema().resources
+    third = build_openapi_v3("api/v1", resources)
     assert third is not None
-    schemas = (third["components"]["schemas"], openapi_v2(resources)["definitions"])
+    schemas = (third["components"]["schemas"], build_openapi_v2(resources)["definitions"])
     for fields in [found["io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"]["properties"] for found in schemas]:
         assert all(field["description"] for field in fields.values())
     assert schemas[0]["io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"]["properties"]["labels"]["type"] == "object"

@@ -7,19 +7,19 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.openapi import openapi_v2
-from orchestrator.api.openapi_protobuf import document
-from orchestrator.api.schema import schema
+from orchestrator.api.openapi import build_openapi_v2
+from orchestrator.api.openapi_protobuf import encode_document
+from orchestrator.api.schema import load_schema
 
 
 @cache
 def swagger() -> dict[str, Any]:
-    return openapi_v2(schema().resources)
+    return build_openapi_v2(load_schema().resources)
 
 
 @cache
 def written() -> bytes:
-    return document(swagger())
+    return encode_document(swagger())
 
 
 def fields(message: bytes) -> dict[int, list[Any]]:
@@ -92,4 +92,4 @@ def test_an_operation_says_its_parameters_where_they_are() -> None:
 
 def test_a_field_that_no_message_has_is_an_error_and_not_dropped() -> None:
     with pytest.raises(KeyError, match="surprise"):
-        document({"swagger": "2.0", "surprise": 1})
+        encode_document({"swagger": "2.0", "surprise": 1})

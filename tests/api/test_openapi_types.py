@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.api.check import check
-from orchestrator.api.openapi_types import from_openapi
+from orchestrator.api.check import check_and_prune
+from orchestrator.api.openapi_types import build_type_from_openapi
 
 WIDGET: dict[str, Any] = {
     "type": "object",
@@ -29,7 +29,7 @@ WIDGET: dict[str, Any] = {
         }
     },
 }
-TYPE = from_openapi(WIDGET)
+TYPE = build_type_from_openapi(WIDGET)
 
 
 def widget(**spec: Any) -> dict[str, Any]:
@@ -38,30 +38,30 @@ def widget(**spec: Any) -> dict[str, Any]:
 
 def test_an_object_that_fits_is_kept_as_it_is() -> None:
     given = widget(size=1, port="http", free={"a": {"b": []}}, labels={"a": ""}, parts=[{"name": ""}])
-    assert check(given, TYPE).obj is given
+    assert check_and_prune(given, TYPE).obj is given
 
 
 def test_unknown_fields_are_pruned_and_named() -> None:
-    outcome = check(widget(size=1, color="red", parts=[{"name": "a", "x": 1}]), TYPE)
+    outcome = check_and_prune(widget(size=1, color="red", parts=[{"name": "a", "x": 1}]), TYPE)
     assert outcome.obj == widget(size=1, parts=[{"name": "a"}])
     assert outcome.unknown == ['unknown field "spec.color"', 'unknown field "spec.parts[0].x"']
 
 
 def test_wrong_types_are_left_to_the_schema_validator() -> None:
     given = widget(size="large", parts="none", labels=[1], free=None)
-    outcome = check(given, TYPE)
+    outcome = check_and_prune(given, TYPE)
     assert outcome.obj is given
     assert outcome.errors == []
 
 
 def test_metadata_is_decoded_like_every_metadata() -> None:
-    outcome = check({**widget(), "metadata": {"name": "a", "labels": {"a": 1}, "foo": 1}}, TYPE)
+    outcome = check_and_prune({**widget(), "metadata": {"name": "a", "labels": {"a": 1}, "foo": 1}}, TYPE)
     assert outcome.unknown == ['unknown field "metadata.foo"']
     assert outcome.errors == ["json: cannot unmarshal number into Go struct field ObjectMeta.labels of type string"]
 
 
 def test_embedded_objects_have_metadata() -> None:
-    outcome = check(widget(template={"kind": "A", "metadata": {"name": "a", "foo": 1}, "x": 1}), TYPE)
+    outcome = check_and_prune(widget(template={"kind": "A", "metadata": {"name": "a", "foo": 1}, "x": 1}), TYPE)
     assert outcome.obj == widget(template={"kind": "A", "metadata": {"name": "a"}})
 
 
@@ -84,5 +84,5 @@ def test_a_list_can_keep_the_unknown_fields_of_its_elements() -> None:
         },
     }
     items = [{"x": 1, "a": {"b": "c", "y": 2}}]
-    outcome = check({"free": items, "plain": items}, from_openapi(given))
+    outcome = check_and_prune({"free": items, "plain": items}, build_type_from_openapi(given))
     assert outcome.obj == {"free": [{"x": 1, "a": {"b": "c"}}], "plain": [{"a": {"b": "c"}}]}

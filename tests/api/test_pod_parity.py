@@ -6,13 +6,13 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.core.pod_defaults import pull_policy
+from orchestrator.api.core.pod_defaults import default_pull_policy
 from orchestrator.api.core.pod_validation import validate_changed_pod
-from orchestrator.api.rules import rules
-from orchestrator.apimachinery.copying import deep
+from orchestrator.api.rules import find_rules
+from orchestrator.apimachinery.copying import deep_copy
 from tests.api.making import make
 
-PODS = rules("", "Pod")
+PODS = find_rules("", "Pod")
 PLAIN = {"name": "c", "image": "busybox"}
 COST = "controller.kubernetes.io/pod-deletion-cost"
 
@@ -53,7 +53,7 @@ def test_a_new_pod_gets_a_warning(given: Any, warning: str) -> None:
 
 @pytest.mark.parametrize("image", ["a..b", "a/", "-a", "a" * 64, "a:latest@sha256:1", "z" * 248])
 def test_an_invalid_image_has_no_implied_tag(image: str) -> None:
-    assert pull_policy(image) == "IfNotPresent"
+    assert default_pull_policy(image) == "IfNotPresent"
 
 
 def test_a_disabled_field_is_dropped_unless_the_stored_pod_has_it() -> None:
@@ -61,7 +61,7 @@ def test_a_disabled_field_is_dropped_unless_the_stored_pod_has_it() -> None:
     assert old["spec"]["containers"][0]["lifecycle"] == {"stopSignal": "SIGINT"}
     assert old["spec"]["volumes"][0]["emptyDir"] == {}
     old["spec"]["volumes"][0]["emptyDir"] = {"mode": 1}
-    new = deep(old)
+    new = deep_copy(old)
     new["spec"]["containers"][0]["image"] = "other"
     assert update_errors(new, old) == []
 
@@ -80,13 +80,13 @@ def test_a_gated_pod_may_only_narrow_its_node_selector() -> None:
     old, _ = pod(schedulingGates=[{"name": "g"}], nodeSelector={"a": "1"})
     assert old["status"]["conditions"][0]["lastTransitionTime"] == old["metadata"]["creationTimestamp"]
     for selector, fields in (({"a": "1", "b": "2"}, []), ({"a": "2"}, ["spec.nodeSelector"])):
-        assert update_errors(deep(old) | {"spec": old["spec"] | {"nodeSelector": selector}}, old) == fields
+        assert update_errors(deep_copy(old) | {"spec": old["spec"] | {"nodeSelector": selector}}, old) == fields
 
 
 def test_an_invalid_annotation_is_refused_unless_it_is_stored() -> None:
     old, errors = pod(meta={"annotations": {COST: "+1"}})
     assert [error.field for error in errors] == [f"metadata.annotations[{COST}]"]
-    new = deep(old)
+    new = deep_copy(old)
     new["metadata"]["annotations"]["other"] = "x"
     assert update_errors(new, old) == []
 
@@ -140,7 +140,7 @@ def test_a_mistake_refuses_a_new_pod_but_not_the_update_of_a_stored_one(spec: An
     old, errors = pod(**spec)
     assert [error.field.endswith(field) for error in errors] == [True]
     assert validate_changed_pod(old, old) == []
-    new = deep(old)
+    new = deep_copy(old)
     new["spec"]["containers"][0]["image"] = "nginx"
     assert update_errors(new, old) == []
 
@@ -166,7 +166,7 @@ def test_a_controller_revision_holds_an_object_and_starts_at_zero() -> None:
 def test_a_replication_controller_has_the_limits_of_a_replica_set() -> None:
     spec = {"template": TEMPLATE, "minReadySeconds": -1}
     assert refused("v1", "ReplicationController", spec=spec) == ["spec.minReadySeconds"]
-    errors = rules("", "ReplicationController").check_status({"status": {"replicas": 1, "readyReplicas": 2}}, {})
+    errors = find_rules("", "ReplicationController").check_status({"status": {"replicas": 1, "readyReplicas": 2}}, {})
     assert [error.field for error in errors] == ["status.readyReplicas"]
 
 

@@ -6,12 +6,12 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.core.pod_defaults import pull_policy
+from orchestrator.api.core.pod_defaults import default_pull_policy
 from orchestrator.api.core.pod_table import status_text
-from orchestrator.api.rules import rules
-from orchestrator.apimachinery.copying import deep
+from orchestrator.api.rules import find_rules
+from orchestrator.apimachinery.copying import deep_copy
 
-PODS = rules("", "Pod")
+PODS = find_rules("", "Pod")
 
 
 def pod(**more: Any) -> dict[str, Any]:
@@ -37,7 +37,7 @@ def pod(**more: Any) -> dict[str, Any]:
     ],
 )
 def test_the_pull_policy_follows_the_tag(image: str, policy: str) -> None:
-    assert pull_policy(image) == policy
+    assert default_pull_policy(image) == policy
 
 
 def test_requests_follow_limits_and_make_the_class() -> None:
@@ -49,14 +49,14 @@ def test_requests_follow_limits_and_make_the_class() -> None:
 
 def test_a_default_applied_twice_changes_nothing() -> None:
     once = pod(volumes=[{"name": "v"}], hostNetwork=True)
-    twice = deep(once)
+    twice = deep_copy(once)
     PODS.default(twice)
     assert twice == once
 
 
 def test_an_image_may_change_and_counts_the_generation() -> None:
     old = pod()
-    new = deep(old)
+    new = deep_copy(old)
     new["spec"]["containers"][0]["image"] = "other"
     PODS.prepare_update(new, old)
     assert PODS.validate_update(new, old) == []
@@ -96,7 +96,7 @@ def test_a_host_name_in_place_of_the_pods_is_valid_and_alone(spec: dict[str, Any
 
 def test_the_node_may_not_change() -> None:
     old = pod()
-    new = deep(old)
+    new = deep_copy(old)
     new["spec"]["nodeName"] = "n"
     [error] = PODS.validate_update(new, old)
     assert error.detail.startswith("pod updates may not change fields other than")
@@ -104,7 +104,7 @@ def test_the_node_may_not_change() -> None:
 
 def test_tolerations_may_only_be_added() -> None:
     old = pod(tolerations=[{"key": "a", "operator": "Exists"}])
-    new = deep(old)
+    new = deep_copy(old)
     new["spec"]["tolerations"].append({"key": "b", "operator": "Exists"})
     assert PODS.validate_update(new, old) == []
     new["spec"]["tolerations"] = []
@@ -113,7 +113,7 @@ def test_tolerations_may_only_be_added() -> None:
 
 def test_an_update_keeps_the_status_and_a_status_write_keeps_the_spec() -> None:
     old = pod()
-    new = deep(old)
+    new = deep_copy(old)
     new["status"] = {"phase": "Running"}
     PODS.prepare_update(new, old)
     assert new["status"] is old["status"]

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.check import check
+from orchestrator.api.check import check_and_prune
 from orchestrator.api.protobuf import ProtobufError, decode
 from orchestrator.api.protobuf_writer import encode
-from orchestrator.api.schema import schema
+from orchestrator.api.schema import load_schema
 
 DEPLOYMENT = bytes.fromhex(
     "6b3873000a150a07617070732f7631120a4465706c6f796d656e7412bd010a1f0a0377656212001a0022002a003200380042"
@@ -127,7 +127,7 @@ def test_writing_what_was_read_gives_the_same_bytes(body: bytes) -> None:
 def test_what_is_read_fits_its_type_unchanged(body: bytes) -> None:
     obj = decode(body)
     group, _, version = obj["apiVersion"].rpartition("/")
-    outcome = check(obj, schema().type(group, version, obj["kind"]))
+    outcome = check_and_prune(obj, load_schema().type(group, version, obj["kind"]))
     assert outcome.obj is obj
 
 

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.quota_scopes import in_scope
+from orchestrator.api.quota_scopes import is_in_quota_scope
 
 Object = dict[str, Any]
 CPU = {"containers": [{"resources": {"requests": {"cpu": "1"}}}]}
@@ -33,7 +33,7 @@ def term(scope: str, operator: str = "Exists", *values: str) -> Object:
     ],
 )
 def test_scopes_of_pods(quota: Object, spec: Object, included: bool) -> None:
-    assert in_scope(quota, "Pod", spec, {}) is included
+    assert is_in_quota_scope(quota, "Pod", spec, {}) is included
 
 
 @pytest.mark.parametrize(
@@ -47,9 +47,9 @@ def test_scopes_of_pods(quota: Object, spec: Object, included: bool) -> None:
     ],
 )
 def test_scopes_of_claims(quota: Object, spec: Object, status: Object, included: bool) -> None:
-    assert in_scope(quota, "PersistentVolumeClaim", spec, status) is included
+    assert is_in_quota_scope(quota, "PersistentVolumeClaim", spec, status) is included
 
 
 def test_other_kinds_have_no_scopes() -> None:
-    assert in_scope({}, "Secret", {}, {})
-    assert not in_scope({"scopes": ["Terminating"]}, "Secret", {}, {})
+    assert is_in_quota_scope({}, "Secret", {}, {})
+    assert not is_in_quota_scope({"scopes": ["Terminating"]}, "Secret", {}, {})

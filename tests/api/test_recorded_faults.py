@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from orchestrator.api.schema import Resource, schema
+from orchestrator.api.schema import Resource, load_schema
 from orchestrator.apimachinery import errors
 from tests.api.making import make
 from tests.oracle.cases import HERE, Case, invalid_objects
@@ -21,7 +21,7 @@ ALLOCATED = ("cluster ip out of range",)
 def resource_of(case: Case) -> Resource:
     parts = urlsplit(case.path).path.strip("/").split("/")
     group, version = ("", parts[1]) if parts[0] == "api" else (parts[1], parts[2])
-    found = schema().resource(group, version, parts[-1])
+    found = load_schema().resource(group, version, parts[-1])
     assert found is not None, case.path
     return found
 

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.rules import rules
-from orchestrator.api.schema import schema
-from orchestrator.apimachinery.tables import definitions
+from orchestrator.api.rules import find_rules
+from orchestrator.api.schema import load_schema
+from orchestrator.apimachinery.tables import column_definitions
 from tests.api.making import NOW, make
 from tests.oracle.cases import HERE, manifests
 from tests.oracle.facts import scrub
@@ -32,7 +32,7 @@ def recorded() -> dict[str, Any]:
 
 def label(manifest: dict[str, Any]) -> str:
     group, _, version = manifest["apiVersion"].rpartition("/")
-    resource = schema().kind(group, version, manifest["kind"])
+    resource = load_schema().kind(group, version, manifest["kind"])
     assert resource is not None
     return f"{resource.plural}.{group or 'core'}/{version}/{manifest['metadata']['name']}"
 
@@ -81,8 +81,10 @@ def test_an_object_is_made_as_kubernetes_makes_it(manifest: dict[str, Any]) -> N
 @pytest.mark.parametrize("manifest", CREATED, ids=label)
 def test_a_kind_has_the_columns_of_kubernetes(manifest: dict[str, Any]) -> None:
     expected = recorded()[f"{label(manifest)} table"]["body"]
-    its = rules(manifest["apiVersion"].rpartition("/")[0], manifest["kind"])
-    ours = [{key: each[key] for key in ("name", "type", "format", "priority")} for each in definitions(its.columns)]
+    its = find_rules(manifest["apiVersion"].rpartition("/")[0], manifest["kind"])
+    ours = [
+        {key: each[key] for key in ("name", "type", "format", "priority")} for each in column_definitions(its.columns)
+    ]
     assert ours == expected["columnDefinitions"]
     cells = its.row(made(manifest), NOW)
     assert [type(cell) for cell in cells] == [type(cell) for cell in expected["rows"][0]["cells"]]

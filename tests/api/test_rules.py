@@ -6,19 +6,21 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.rules import generic, rules
-from orchestrator.api.schema import schema
-from orchestrator.apimachinery.copying import deep
+from orchestrator.api.rules import build_generic_rules, find_rules
+from orchestrator.api.schema import load_schema
+from orchestrator.apimachinery.copying import deep_copy
 
 
-@pytest.mark.parametrize("resource", schema().resources, ids=lambda each: f"{each.kind}.{each.group}/{each.version}")
+@pytest.mark.parametrize(
+    "resource", load_schema().resources, ids=lambda each: f"{each.kind}.{each.group}/{each.version}"
+)
 def test_every_kind_has_rules_of_its_scope(resource: Any) -> None:
-    its = rules(resource.group, resource.kind)
+    its = find_rules(resource.group, resource.kind)
     assert (its.group, its.kind, its.namespaced) == (resource.group, resource.kind, resource.namespaced)
 
 
 def test_a_kind_without_a_module_is_created_updated_and_printed() -> None:
-    its = generic("example.com", "Widget", has_status=True, counted=True)
+    its = build_generic_rules("example.com", "Widget", has_status=True, has_generation=True)
     old: dict[str, Any] = {
         "apiVersion": "example.com/v1",
         "kind": "Widget",
@@ -29,7 +31,7 @@ def test_a_kind_without_a_module_is_created_updated_and_printed() -> None:
     its.prepare_create(old)
     assert "status" not in old
     assert its.validate(old) == []
-    new = {**deep(old), "spec": {"a": 2}}
+    new = {**deep_copy(old), "spec": {"a": 2}}
     its.prepare_update(new, old)
     assert its.validate_update(new, old) == []
     assert new["metadata"]["generation"] == 2
@@ -37,10 +39,10 @@ def test_a_kind_without_a_module_is_created_updated_and_printed() -> None:
 
 
 def update_errors(group: str, kind: str, old: dict[str, Any], **changes: Any) -> list[str]:
-    its = rules(group, kind)
+    its = find_rules(group, kind)
     old = {"apiVersion": "v1", "kind": kind, "metadata": {"name": "a", "namespace": "b", "resourceVersion": "1"}, **old}
     its.default(old)
-    new = {**deep(old), **changes}
+    new = {**deep_copy(old), **changes}
     its.default(new)
     its.prepare_update(new, old)
     return [str(error) for error in its.validate_update(new, old)]
@@ -59,9 +61,9 @@ def test_a_secret_keeps_its_type() -> None:
 
 def test_a_service_keeps_its_address() -> None:
     spec = {"clusterIP": "10.0.0.1", "clusterIPs": ["10.0.0.1"], "ports": [{"port": 80}]}
-    assert update_errors("", "Service", {"spec": deep(spec)}, spec={"ports": [{"port": 81}]}) == []
-    changed = {**deep(spec), "clusterIP": "10.0.0.2", "clusterIPs": ["10.0.0.2"]}
-    assert update_errors("", "Service", {"spec": deep(spec)}, spec=changed) == [
+    assert update_errors("", "Service", {"spec": deep_copy(spec)}, spec={"ports": [{"port": 81}]}) == []
+    changed = {**deep_copy(spec), "clusterIP": "10.0.0.2", "clusterIPs": ["10.0.0.2"]}
+    assert update_errors("", "Service", {"spec": deep_copy(spec)}, spec=changed) == [
         'spec.clusterIPs[0]: Invalid value: ["10.0.0.2"]: may not change once set'
     ]
 
@@ -83,8 +85,12 @@ def test_a_class_of_priority_keeps_its_value() -> None:
 def test_a_stateful_set_keeps_its_service() -> None:
     template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}}
     spec = {"selector": {"matchLabels": {"a": "b"}}, "template": template, "serviceName": "s"}
-    assert update_errors("apps", "StatefulSet", {"spec": deep(spec)}, spec={**deep(spec), "replicas": 3}) == []
-    errors = update_errors("apps", "StatefulSet", {"spec": deep(spec)}, spec={**deep(spec), "serviceName": "t"})
+    assert (
+        update_errors("apps", "StatefulSet", {"spec": deep_copy(spec)}, spec={**deep_copy(spec), "replicas": 3}) == []
+    )
+    errors = update_errors(
+        "apps", "StatefulSet", {"spec": deep_copy(spec)}, spec={**deep_copy(spec), "serviceName": "t"}
+    )
     assert errors == ['spec.serviceName: Invalid value: "t": field is immutable']
 
 

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.api.schema import Type, schema
+from orchestrator.api.schema import Type, load_schema
 
 
 def pod_spec() -> Type:
-    return schema().type("", "v1", "Pod").fields["spec"].type
+    return load_schema().type("", "v1", "Pod").fields["spec"].type
 
 
 def test_a_resource_is_found_by_its_plural_and_by_its_kind() -> None:
-    deployments = schema().resource("apps", "v1", "deployments")
+    deployments = load_schema().resource("apps", "v1", "deployments")
     assert deployments is not None
-    assert deployments is schema().kind("apps", "v1", "Deployment")
+    assert deployments is load_schema().kind("apps", "v1", "Deployment")
     assert deployments.short_names == ("deploy",)
     assert deployments.categories == ("all",)
     assert deployments.namespaced
@@ -23,11 +23,11 @@ def test_a_resource_is_found_by_its_plural_and_by_its_kind() -> None:
 
 
 def test_a_resource_that_is_not_served_is_none() -> None:
-    assert schema().resource("apps", "v1beta1", "deployments") is None
+    assert load_schema().resource("apps", "v1beta1", "deployments") is None
 
 
 def test_subresources_name_the_kind_of_their_body() -> None:
-    pods = schema().resource("", "v1", "pods")
+    pods = load_schema().resource("", "v1", "pods")
     assert pods is not None
     eviction = pods.subresources["eviction"]
     assert (eviction.group, eviction.version, eviction.kind, eviction.verbs) == (
@@ -43,7 +43,7 @@ def test_subresources_name_the_kind_of_their_body() -> None:
 
 
 def test_every_served_kind_and_subresource_has_a_type() -> None:
-    facts = schema()
+    facts = load_schema()
     for resource in facts.resources:
         assert facts.type(resource.group, resource.version, resource.kind).kind == "object"
         if "list" in resource.verbs:
@@ -65,8 +65,8 @@ def test_every_type_that_a_kind_leads_to_resolves() -> None:
         if visited.items is not None:
             walk(visited.items)
 
-    for kind in schema().kinds():
-        walk(schema().type(*kind))
+    for kind in load_schema().kinds():
+        walk(load_schema().type(*kind))
     assert len(seen) > 700
 
 
@@ -87,12 +87,12 @@ def test_every_type_that_a_kind_leads_to_resolves() -> None:
     ],
 )
 def test_meta_kinds_have_types(group: str, version: str, kind: str) -> None:
-    assert schema().type(group, version, kind).fields["kind"].type.kind == "string"
+    assert load_schema().type(group, version, kind).fields["kind"].type.kind == "string"
 
 
 def test_a_kind_that_does_not_exist_is_named_in_the_error() -> None:
     with pytest.raises(KeyError, match='no kind "Pot" in "/v1"'):
-        schema().type("", "v1", "Pot")
+        load_schema().type("", "v1", "Pot")
 
 
 def test_lists_know_how_they_are_merged() -> None:
@@ -106,12 +106,12 @@ def test_lists_know_how_they_are_merged() -> None:
 
 
 def test_atomic_structs_say_so() -> None:
-    spec = schema().type("apps", "v1", "Deployment").fields["spec"].type
+    spec = load_schema().type("apps", "v1", "Deployment").fields["spec"].type
     assert spec.fields["selector"].map_type == "atomic"
 
 
 def test_required_pointers_defaults_and_numbers_are_known() -> None:
-    spec = schema().type("apps", "v1", "Deployment").fields["spec"].type
+    spec = load_schema().type("apps", "v1", "Deployment").fields["spec"].type
     assert spec.required == {"selector", "template"}
     assert spec.fields["replicas"].pointer
     assert not spec.fields["minReadySeconds"].pointer
@@ -132,7 +132,7 @@ def test_embedded_structs_are_flattened_but_remembered_for_protobuf() -> None:
 
 
 def test_go_names_are_those_of_decoding_errors() -> None:
-    assert pod_spec().fields["containers"].type.go == "[]v1.Container"
-    assert pod_spec().fields["nodeSelector"].type.go == "map[string]string"
-    assert pod_spec().fields["restartPolicy"].type.go == "v1.RestartPolicy"
-    assert pod_spec().fields["hostNetwork"].type.go == "bool"
+    assert pod_spec().fields["containers"].type.go_name == "[]v1.Container"
+    assert pod_spec().fields["nodeSelector"].type.go_name == "map[string]string"
+    assert pod_spec().fields["restartPolicy"].type.go_name == "v1.RestartPolicy"
+    assert pod_spec().fields["hostNetwork"].type.go_name == "bool"

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.rules import rules
-from orchestrator.apimachinery.copying import deep
+from orchestrator.api.rules import find_rules
+from orchestrator.apimachinery.copying import deep_copy
 from tests.api.making import make
 
 ONLY_BALANCED = "may only be used when `type` is 'LoadBalancer'"
@@ -58,9 +58,9 @@ def test_a_traffic_policy_goes_with_the_external_addresses() -> None:
     old, errors = make(body, "v1", "Service")
     assert not errors
     assert old["spec"]["externalTrafficPolicy"] == "Cluster"
-    new = deep(old)
+    new = deep_copy(old)
     del new["spec"]["externalIPs"]
-    its = rules("", "Service")
+    its = find_rules("", "Service")
     its.prepare_update(new, old)
     assert "externalTrafficPolicy" not in new["spec"]
     assert not its.validate_update(new, old)
@@ -91,6 +91,6 @@ def test_an_address_of_a_load_balancer_gets_its_mode_with_the_status() -> None:
     old, _ = make(
         {"metadata": {"name": "x"}, "spec": {"type": "LoadBalancer", "ports": [{"port": 80}]}}, "v1", "Service"
     )
-    new = deep(old) | {"status": {"loadBalancer": {"ingress": [{"ip": "1.2.3.4"}, {"hostname": "a.b"}]}}}
-    rules("", "Service").prepare_status(new, old)
+    new = deep_copy(old) | {"status": {"loadBalancer": {"ingress": [{"ip": "1.2.3.4"}, {"hostname": "a.b"}]}}}
+    find_rules("", "Service").prepare_status(new, old)
     assert new["status"]["loadBalancer"]["ingress"] == [{"ip": "1.2.3.4", "ipMode": "VIP"}, {"hostname": "a.b"}]

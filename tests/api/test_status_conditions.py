@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.api.rules import rules
+from orchestrator.api.rules import find_rules
 from orchestrator.apimachinery.encoded import Object
 
 READY = {"type": "Ready", "status": "True", "lastTransitionTime": "2026-01-01T00:00:00Z", "reason": "Checked"}
 
 
 def told(new: list[Object], old: list[Object]) -> list[str]:
-    check = rules("admissionregistration.k8s.io", "ValidatingAdmissionPolicy").check_status
+    check = find_rules("admissionregistration.k8s.io", "ValidatingAdmissionPolicy").check_status
     return [each.field for each in check({"status": {"conditions": new}}, {"status": {"conditions": old}})]
 
 

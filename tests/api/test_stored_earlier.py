@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.api.rules import rules
-from orchestrator.apimachinery.copying import deep
+from orchestrator.api.rules import find_rules
+from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError
 from tests.api.making import make
@@ -24,7 +24,7 @@ def made(api_version: str, kind: str, spec: Object, name: str = "a") -> tuple[Ob
 
 
 def updated(old: Object, **changes: object) -> tuple[Object, list[str]]:
-    its, new = rules(old["apiVersion"].rpartition("/")[0], old["kind"]), deep(old)
+    its, new = find_rules(old["apiVersion"].rpartition("/")[0], old["kind"]), deep_copy(old)
     new["spec"].update(changes)
     its.default(new)
     its.prepare_update(new, old)

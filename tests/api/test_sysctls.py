@@ -8,7 +8,7 @@ import pytest
 
 from orchestrator.api.core.pod_validation import validate_pod_spec
 from orchestrator.apimachinery.field import Path
-from orchestrator.apimachinery.names import sysctl_name
+from orchestrator.apimachinery.names import normalize_sysctl_name
 
 
 def problems(*names: str, **spec: Any) -> list[str]:
@@ -40,5 +40,5 @@ def test_a_pod_cannot_change_the_namespaces_of_the_node() -> None:
 
 
 def test_a_name_with_slashes_may_contain_dots() -> None:
-    assert sysctl_name("net/ipv4/conf/eth0.1/forwarding") == "net.ipv4.conf.eth0/1.forwarding"
-    assert sysctl_name("net.ipv4.conf.eth0/1.forwarding") == "net.ipv4.conf.eth0/1.forwarding"
+    assert normalize_sysctl_name("net/ipv4/conf/eth0.1/forwarding") == "net.ipv4.conf.eth0/1.forwarding"
+    assert normalize_sysctl_name("net.ipv4.conf.eth0/1.forwarding") == "net.ipv4.conf.eth0/1.forwarding"

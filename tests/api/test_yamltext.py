@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.jsontext import TextError
-from orchestrator.api.yamltext import documents, parse, parse_strict
+from orchestrator.api.jsontext import BodyParseError
+from orchestrator.api.yamltext import parse, parse_documents, parse_strict
 
 
 @pytest.mark.parametrize(
@@ -49,7 +49,7 @@ def test_keys_become_strings() -> None:
 
 
 def test_a_key_that_is_no_scalar_is_an_error() -> None:
-    with pytest.raises(TextError, match="unsupported map key"):
+    with pytest.raises(BodyParseError, match="unsupported map key"):
         parse("? [a]\n: b")
 
 
@@ -75,7 +75,7 @@ def test_a_body_is_its_first_document() -> None:
 
 
 def test_a_manifest_has_many_documents() -> None:
-    assert list(documents("# nothing\n---\na: 1\n---\n---\na: 2\n")) == [{"a": 1}, {"a": 2}]
+    assert list(parse_documents("# nothing\n---\na: 1\n---\n---\na: 2\n")) == [{"a": 1}, {"a": 2}]
 
 
 def test_an_empty_body_is_nothing() -> None:
@@ -96,17 +96,17 @@ def test_an_empty_body_is_nothing() -> None:
     ],
 )
 def test_what_is_wrong_is_said(text: str, message: str) -> None:
-    with pytest.raises(TextError, match=message):
+    with pytest.raises(BodyParseError, match=message):
         parse(text)
 
 
 def test_bytes_that_are_no_text_are_an_error() -> None:
-    with pytest.raises(TextError, match=r"^yaml: "):
+    with pytest.raises(BodyParseError, match=r"^yaml: "):
         parse(b"a: \xff\xfe\x00")
 
 
 def test_aliases_cannot_stand_for_billions_of_values() -> None:
     lines = ["a0: &a0 [x, x, x, x, x, x, x, x, x]"]
     lines += [f"a{level}: &a{level} [{', '.join([f'*a{level - 1}'] * 9)}]" for level in range(1, 12)]
-    with pytest.raises(TextError, match="excessive aliasing"):
+    with pytest.raises(BodyParseError, match="excessive aliasing"):
         parse("\n".join(lines))

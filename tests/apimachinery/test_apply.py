@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.schema import schema
-from orchestrator.apimachinery.apply import MAX_UPDATE_MANAGERS, RESET_STATUS, apply, update_managed
+from orchestrator.api.schema import load_schema
+from orchestrator.apimachinery.apply import MAX_UPDATE_MANAGERS, RESET_STATUS, apply, update_managed_fields
 from orchestrator.apimachinery.errors import StatusError
 
-TYPE = schema().type("apps", "v1", "Deployment")
+TYPE = load_schema().type("apps", "v1", "Deployment")
 NOW = 1_767_323_045.0
 
 
@@ -29,7 +29,7 @@ def applied(live: Any, body: Any, manager: str, force: bool = False, now: float 
 
 
 def updated(live: Any, new: Any, manager: str, **more: Any) -> Any:
-    listed = update_managed(live, new, TYPE, manager, version="apps/v1", now=NOW, **more)
+    listed = update_managed_fields(live, new, TYPE, manager, version="apps/v1", now=NOW, **more)
     return {**new, "metadata": {**new["metadata"], "managedFields": listed}}
 
 
@@ -156,4 +156,4 @@ def test_old_updates_are_merged_into_one() -> None:
 
 def test_an_object_without_managed_fields_stays_untracked() -> None:
     live = deployment(replicas=1)
-    assert update_managed(live, deployment(replicas=2), TYPE, "me", version="apps/v1", now=NOW) == []
+    assert update_managed_fields(live, deployment(replicas=2), TYPE, "me", version="apps/v1", now=NOW) == []

@@ -3,22 +3,22 @@
 import pytest
 
 from orchestrator.api.cel.library.times import parse_duration
-from orchestrator.apimachinery.durations import go_duration, parse_duration_with_days, parse_nanoseconds
+from orchestrator.apimachinery.durations import parse_duration_with_days, parse_go_duration, parse_nanoseconds
 from orchestrator.apiserver import flags
-from orchestrator.apiserver.http.deadline import timeout_seconds
+from orchestrator.apiserver.http.deadline import parse_timeout
 from orchestrator.apiserver.reads import past
 from orchestrator.cli.remote import durations, moments
-from orchestrator.controllers.jobs.schedule import Schedule
+from orchestrator.controllers.jobs.schedule import CronSchedule
 from orchestrator.daemon import config, kubelet_settings
 from orchestrator.gateway import matching
 from orchestrator.scheduler.plugin_args import DynamicResourcesArgs
 
 short_durations = pytest.mark.parametrize(("text", "seconds"), [("500us", 0.0005), (".5s", 0.5)])
 CALLERS = {
-    "timeout parameter": timeout_seconds,
-    "server flag": lambda text: flags._seconds({"flag": text}, "flag", 0.0),
-    "command line": durations.seconds,
-    "kubelet setting": kubelet_settings.READERS["shutdownGracePeriod"],
+    "timeout parameter": parse_timeout,
+    "server flag": lambda text: flags._read_duration_flag({"flag": text}, "flag", 0.0),
+    "command line": durations.parse_duration_argument,
+    "kubelet setting": kubelet_settings.SETTING_PARSERS["shutdownGracePeriod"],
     "scheduler argument": lambda text: DynamicResourcesArgs(binding_timeout=text).binding_seconds,
     "CEL": lambda text: parse_duration(text).nanos / 1e9,
 }
@@ -32,23 +32,23 @@ def test_callers_agree_on_short_durations(caller, text, seconds):
 
 @short_durations
 def test_the_history_age_may_include_a_short_duration(text, seconds):
-    assert config.history({"age": f"1d{text}"}).seconds == 86400 + seconds
+    assert config.parse_history({"age": f"1d{text}"}).seconds == 86400 + seconds
 
 
 @short_durations
 def test_an_earlier_time_may_be_a_short_duration_ago(text, seconds):
-    assert moments.server_form(text, None) == text
-    assert past._parsed(text, 100.0).at == round((100 - seconds) * 1000)
+    assert moments.to_server_format(text, None) == text
+    assert past._parse_past_reference(text, 100.0).at == round((100 - seconds) * 1000)
 
 
 @pytest.mark.parametrize(("text", "period"), [("500us", 1), (".5s", 1), (" 1m.5s ", 60), ("3000ms", 3)])
 def test_a_cron_period_is_rounded_down_to_at_least_one_second(text, period):
-    assert Schedule(f"@every {text}").period == period
+    assert CronSchedule(f"@every {text}").period == period
 
 
 @pytest.mark.parametrize(("text", "seconds"), [("500us", 0), (".5s", 0), ("-1s", 0), (None, 0), ("1m500ms", 60.5)])
 def test_a_gateway_timeout_outside_the_gateway_grammar_is_ignored(text, seconds):
-    assert matching._seconds(text) == seconds
+    assert matching._parse_duration(text) == seconds
 
 
 def test_nanoseconds_are_exact():
@@ -58,7 +58,7 @@ def test_nanoseconds_are_exact():
 def test_days_are_not_a_unit_of_go():
     assert parse_duration_with_days("1.5d") == 36 * 3600
     with pytest.raises(ValueError, match='unknown unit "d"'):
-        go_duration("1.5d")
+        parse_go_duration("1.5d")
 
 
 @pytest.mark.parametrize("text", ["", "0", "5", "-5s", "+5s", "5 s", "s"])

@@ -9,12 +9,12 @@ from orchestrator.apimachinery.field import (
     Path,
     duplicate,
     forbidden,
-    immutable,
     invalid,
     not_supported,
     required,
     too_long,
     too_many,
+    validate_immutable,
 )
 
 
@@ -45,5 +45,5 @@ def test_the_text_of_an_error(error: FieldError, text: str) -> None:
 
 
 def test_absent_and_empty_count_as_unchanged() -> None:
-    assert immutable("a", None, {}) == []
-    assert str(immutable("a", False, True)[0]) == "a: Invalid value: false: field is immutable"
+    assert validate_immutable("a", None, {}) == []
+    assert str(validate_immutable("a", False, True)[0]) == "a: Invalid value: false: field is immutable"

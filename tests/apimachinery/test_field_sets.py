@@ -7,7 +7,15 @@ from typing import Any
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orchestrator.apimachinery.field_sets import difference, in_order, intersection, path_text, paths, union, without
+from orchestrator.apimachinery.field_sets import (
+    difference,
+    format_path,
+    intersection,
+    iter_member_paths,
+    remove_subtrees,
+    sort_field_set,
+    union,
+)
 
 KEYS = st.sampled_from(["f:a", "f:b", 'k:{"name":"x"}', 'v:"y"'])
 PATHS = st.sets(st.lists(KEYS, min_size=1, max_size=3).map(tuple), max_size=6)
@@ -26,9 +34,9 @@ def tree(members: set[tuple[str, ...]]) -> dict[str, Any]:
 @given(PATHS, PATHS)
 def test_sets_of_fields_behave_as_sets_of_paths(left: set[tuple[str, ...]], right: set[tuple[str, ...]]) -> None:
     one, two = tree(left), tree(right)
-    assert set(paths(union(one, two))) == left | right
-    assert set(paths(difference(one, two))) == left - right
-    assert set(paths(intersection(one, two))) == left & right
+    assert set(iter_member_paths(union(one, two))) == left | right
+    assert set(iter_member_paths(difference(one, two))) == left - right
+    assert set(iter_member_paths(intersection(one, two))) == left & right
 
 
 @given(PATHS, PATHS)
@@ -36,17 +44,17 @@ def test_without_also_removes_the_descendants_of_a_member(
     left: set[tuple[str, ...]], right: set[tuple[str, ...]]
 ) -> None:
     kept = {path for path in left if not any(path[: len(gone)] == gone for gone in right)}
-    assert set(paths(without(tree(left), tree(right)))) == kept
+    assert set(iter_member_paths(remove_subtrees(tree(left), tree(right)))) == kept
 
 
 def test_paths_read_as_structured_merge_diff_writes_them() -> None:
     path = ("f:spec", "f:ports", 'k:{"port":80,"protocol":"TCP"}', "f:name")
-    assert path_text(path) == '.spec.ports[port=80,protocol="TCP"].name'
-    assert path_text(("f:a", 'v:"x"')) == '.a[="x"]'
+    assert format_path(path) == '.spec.ports[port=80,protocol="TCP"].name'
+    assert format_path(("f:a", 'v:"x"')) == '.a[="x"]'
 
 
 def test_a_set_is_written_in_the_order_of_kubernetes() -> None:
     ports = ['k:{"port":443}', 'k:{"port":80}']
-    found = in_order({"v:x": {}, ports[0]: {}, ports[1]: {"f:name": {}, ".": {}, "f:image": {}}, "f:b": {}})
+    found = sort_field_set({"v:x": {}, ports[0]: {}, ports[1]: {"f:name": {}, ".": {}, "f:image": {}}, "f:b": {}})
     assert list(found) == ["f:b", ports[1], ports[0], "v:x"]
     assert list(found[ports[1]]) == [".", "f:image", "f:name"]

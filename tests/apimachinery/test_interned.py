@@ -7,14 +7,14 @@ from collections.abc import Iterator
 import pytest
 
 from orchestrator.apimachinery import interned
-from orchestrator.apimachinery.interned import MAX_REVISIONS, MIN_BYTES, interned_at
+from orchestrator.apimachinery.interned import MAX_REVISIONS, MIN_BYTES, intern_revision
 
 
 @pytest.fixture(autouse=True)
 def nothing_known() -> Iterator[None]:
-    interned.forget()
+    interned.clear_intern_caches()
     yield
-    interned.forget()
+    interned.clear_intern_caches()
 
 
 def parts(*words: str) -> tuple[bytes, ...]:
@@ -27,36 +27,36 @@ def same(one: tuple[bytes, ...], other: tuple[bytes, ...]) -> list[bool]:
 
 
 def test_the_second_reader_of_a_revision_gets_the_same_bytes_objects() -> None:
-    first = interned_at(7, parts("m", "s", "r"))
-    assert interned_at(7, parts("m", "s", "r")) is first
+    first = intern_revision(7, parts("m", "s", "r"))
+    assert intern_revision(7, parts("m", "s", "r")) is first
 
 
 def test_equal_parts_of_different_revisions_are_shared() -> None:
-    first = interned_at(7, parts("m", "s", "r"))
-    assert same(interned_at(8, parts("m2", "s", "r")), first) == [False, True, True]
+    first = intern_revision(7, parts("m", "s", "r"))
+    assert same(intern_revision(8, parts("m2", "s", "r")), first) == [False, True, True]
 
 
 def test_different_parts_at_the_same_revision_are_kept_apart() -> None:
-    ours = interned_at(7, parts("m", "s", "r"))
-    theirs = interned_at(7, parts("m", "other", "r"))
+    ours = intern_revision(7, parts("m", "s", "r"))
+    theirs = intern_revision(7, parts("m", "other", "r"))
     assert theirs == parts("m", "other", "r")
     assert same(theirs, ours) == [True, False, True]
 
 
 def test_unchanged_parts_are_shared_with_the_previous_revision() -> None:
     before = parts("m", "s", "r")
-    assert same(interned_at(8, parts("m2", "s", "r"), before), before) == [False, True, True]
+    assert same(intern_revision(8, parts("m2", "s", "r"), before), before) == [False, True, True]
 
 
 def test_short_parts_are_not_interned() -> None:
     short = b"x" * (MIN_BYTES - 1)
-    assert interned_at(1, (short,))[0] is short
+    assert intern_revision(1, (short,))[0] is short
 
 
 def test_an_old_revision_is_found_by_its_parts() -> None:
-    first = interned_at(1, parts("m"))
+    first = intern_revision(1, parts("m"))
     for revision in range(2, 2 * MAX_REVISIONS + 2):
-        interned_at(revision, (b"",))
-    again = interned_at(1, parts("m"))
+        intern_revision(revision, (b"",))
+    again = intern_revision(1, parts("m"))
     assert again is not first
     assert same(again, first) == [True]

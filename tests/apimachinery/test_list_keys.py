@@ -6,12 +6,12 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.openapi_types import from_openapi
-from orchestrator.api.schema import schema
-from orchestrator.apimachinery.apply import update_managed
+from orchestrator.api.openapi_types import build_type_from_openapi
+from orchestrator.api.schema import load_schema
+from orchestrator.apimachinery.apply import update_managed_fields
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.apimachinery.field_sets import in_order
-from orchestrator.apimachinery.misfits import misfit_text
+from orchestrator.apimachinery.field_sets import sort_field_set
+from orchestrator.apimachinery.misfits import describe_type_mismatches
 from tests.apimachinery.test_apply import NOW, TYPE, applied, deployment, managers, updated
 
 A, B = {"name": "V", "value": "a"}, {"name": "V", "value": "b"}
@@ -52,13 +52,13 @@ def test_an_omitted_key_is_its_zero_value_and_a_null_stays(element: Any, key: st
 
 def test_null_keys_are_sorted_last() -> None:
     keys = ['k:{"port":9}', 'k:{"port":80}', 'k:{"port":"a"}', 'k:{"port":null}']
-    assert list(in_order({key: {} for key in reversed(keys)})) == keys
+    assert list(sort_field_set({key: {} for key in reversed(keys)})) == keys
 
 
 def test_a_list_with_a_keyless_element_leaves_the_managers_as_they_were() -> None:
     def entries(live: Any, secret: Any) -> Any:
-        type = schema().type("", "v1", "ServiceAccount")
-        return update_managed(live, {"metadata": {}, "secrets": [secret]}, type, "me", version="v1", now=NOW)
+        type = load_schema().type("", "v1", "ServiceAccount")
+        return update_managed_fields(live, {"metadata": {}, "secrets": [secret]}, type, "me", version="v1", now=NOW)
 
     before = entries(None, {"name": "a"})
     assert entries(None, {}) == []
@@ -78,7 +78,7 @@ def test_a_conflict_names_the_entry_of_a_subresource_first() -> None:
 
 
 def test_a_set_has_no_null_and_a_time_is_any_scalar() -> None:
-    text = misfit_text({"metadata": {"finalizers": [None], "deletionTimestamp": 5}}, TYPE)
+    text = describe_type_mismatches({"metadata": {"finalizers": [None], "deletionTimestamp": 5}}, TYPE)
     assert text.startswith(".metadata.finalizers: element 0: ")
     assert text.endswith("explicit null")
 
@@ -93,4 +93,6 @@ def test_a_set_has_no_null_and_a_time_is_any_scalar() -> None:
     ],
 )
 def test_the_shape_of_a_custom_object(value: Any, text: str) -> None:
-    assert misfit_text(value, from_openapi({"type": "object", "properties": PROPERTIES})) == text
+    assert (
+        describe_type_mismatches(value, build_type_from_openapi({"type": "object", "properties": PROPERTIES})) == text
+    )

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from orchestrator.apimachinery import json_patch, merge_patch
-from orchestrator.apimachinery.copying import deep, drop, put
+from orchestrator.apimachinery.copying import deep_copy, drop, put
 
 DOC = {"a": {"b": [1, 2, 3]}, "c": "d", "x/y": 1}
 
@@ -83,4 +83,4 @@ def test_copy_on_write_shares_unchanged_parts() -> None:
     assert changed["a"] is DOC["a"]
     assert "q" not in DOC
     assert drop(DOC, ("a", "nothing")) is DOC
-    assert deep(DOC)["a"] is not DOC["a"]
+    assert deep_copy(DOC)["a"] is not DOC["a"]

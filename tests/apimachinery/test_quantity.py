@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orchestrator.apimachinery.quantity import Quantity, QuantityError, canonical, compare
+from orchestrator.apimachinery.quantity import Quantity, QuantityError, canonical_quantity, compare_quantities
 
 
 @pytest.mark.parametrize(
@@ -29,7 +29,7 @@ from orchestrator.apimachinery.quantity import Quantity, QuantityError, canonica
     ],
 )
 def test_the_canonical_text(text: str, shown: str) -> None:
-    assert canonical(text) == shown
+    assert canonical_quantity(text) == shown
 
 
 @pytest.mark.parametrize("text", ["", "abc", "1Kii", ".", "--1", "1.2.3", "1e", "5 "])
@@ -44,12 +44,12 @@ def test_values_are_rounded_up() -> None:
 
 
 def test_comparison_ignores_the_suffix_format() -> None:
-    assert compare("1", "1000m") == 0
-    assert compare("1Ki", "1k") == 1
+    assert compare_quantities("1", "1000m") == 0
+    assert compare_quantities("1Ki", "1k") == 1
 
 
 @given(st.integers(-(10**12), 10**12), st.sampled_from(["m", "", "k", "Ki", "Mi", "e2"]))
 def test_the_canonical_text_means_the_same(number: int, suffix: str) -> None:
     quantity = Quantity.parse(f"{number}{suffix}")
     assert Quantity.parse(str(quantity)) == quantity
-    assert canonical(str(quantity)) == str(quantity)
+    assert canonical_quantity(str(quantity)) == str(quantity)

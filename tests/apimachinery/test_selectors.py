@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.apimachinery.selectors import NOTHING, SelectorError, from_label_selector, parse_labels
+from orchestrator.apimachinery.selectors import NOTHING, SelectorError, from_label_selector, parse_label_selector
 
 LABELS = {"app": "web", "tier": "a", "n": "5"}
 
@@ -26,7 +26,7 @@ LABELS = {"app": "web", "tier": "a", "n": "5"}
     ],
 )
 def test_a_selector_matches(text: str, matches: bool) -> None:
-    assert parse_labels(text).matches(LABELS) is matches
+    assert parse_label_selector(text).matches(LABELS) is matches
 
 
 @pytest.mark.parametrize(
@@ -41,7 +41,7 @@ def test_a_selector_matches(text: str, matches: bool) -> None:
 )
 def test_an_invalid_selector_says_why(text: str, message: str) -> None:
     with pytest.raises(SelectorError) as caught:
-        parse_labels(text)
+        parse_label_selector(text)
     assert str(caught.value) == message
 
 

@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.schema import schema
+from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery import strategic_patch
 from orchestrator.apimachinery.json_patch import PatchError
 
-POD = schema().type("", "v1", "Pod")
+POD = load_schema().type("", "v1", "Pod")
 
 
 def pod(*containers: dict[str, Any], **more: Any) -> dict[str, Any]:

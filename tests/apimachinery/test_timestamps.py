@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.apimachinery.timestamps import age, parse_time, rfc3339, rfc3339_micro, short_duration
+from orchestrator.apimachinery.timestamps import format_age, parse_time, rfc3339, rfc3339_micro, short_duration
 
 
 def test_a_time_is_formatted_in_seconds_or_microseconds() -> None:
@@ -43,4 +43,4 @@ def test_ages_are_short(seconds: float, text: str) -> None:
 
 
 def test_no_timestamp_is_unknown() -> None:
-    assert age(None, 1.0) == "<unknown>"
+    assert format_age(None, 1.0) == "<unknown>"

@@ -13,7 +13,7 @@ import msgspec
 from actors import Actor, Clock, Ref, System
 from actors.system import Tap
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.http.door import HttpDoor
+from orchestrator.apiserver.http.door import HttpServer
 from orchestrator.apiserver.server import ApiServer
 from orchestrator.client.mailbox import REQUEST_SECONDS
 from orchestrator.client.protocol import (
@@ -126,7 +126,7 @@ class ApiServerHarness(Harness):
     @asynccontextmanager
     async def serve_http(self, config: ServerConfig, **options: Any) -> AsyncIterator[int]:
         """Serve the API over plain HTTP on the loopback address, and yield the port. ``options`` go to the server."""
-        server = HttpDoor(self.api, config, **options)
+        server = HttpServer(self.api, config, **options)
         actor = await self.system.spawn(lambda: server, name="door")
         yield server.port
         await self.system.stop_actor(actor)

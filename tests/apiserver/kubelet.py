@@ -8,16 +8,16 @@ from actors import Actor, Ref, Refused, temporary
 from orchestrator.client.node import (
     STDOUT,
     Credit,
-    Finished,
     Hangup,
     Input,
     InputEnd,
     OpenAttach,
-    Opened,
     OpenExec,
     OpenLog,
     OpenPort,
     Output,
+    SessionFinished,
+    SessionOpened,
 )
 from orchestrator.client.node_usage import NodeStats, NodeUsage
 
@@ -48,10 +48,10 @@ class EchoSession(Actor):
         if self._first:
             await self._subscriber.tell(Output(STDOUT, self._first))
         if not self._waits:
-            await self._subscriber.tell(Finished(self._code))
+            await self._subscriber.tell(SessionFinished(self._code))
 
     async def _end(self) -> None:
-        await self._subscriber.tell(Finished(self._code))
+        await self._subscriber.tell(SessionFinished(self._code))
         self.context.stop()
 
 
@@ -78,5 +78,5 @@ class StreamKubelet(Actor):
             case OpenPort():
                 return await self._open(message.subscriber, b"", None, True)
 
-    async def _open(self, subscriber: Ref[Any], first: bytes, code: int | None, waits: bool) -> Opened:
-        return Opened(await self.context.spawn(EchoSession, subscriber, first, code, waits, restart=temporary))
+    async def _open(self, subscriber: Ref[Any], first: bytes, code: int | None, waits: bool) -> SessionOpened:
+        return SessionOpened(await self.context.spawn(EchoSession, subscriber, first, code, waits, restart=temporary))

@@ -14,7 +14,7 @@ import orjson
 import yaml
 from aiohttp import web
 
-from orchestrator.apiserver.certs import make_ca, make_serving
+from orchestrator.apiserver.certs import make_ca, make_serving_cert
 
 Answer = Callable[[Any], Any]
 """Takes the JSON body of a request (None without one) and returns that of the response, or a status code."""
@@ -67,7 +67,7 @@ class Outside:
 async def outside(folder: Path) -> AsyncIterator[Outside]:
     now = datetime.datetime.now(datetime.UTC)
     authority = make_ca(now)
-    make_serving(authority, now, ("127.0.0.1",)).save(folder, "outside")
+    make_serving_cert(authority, now, ("127.0.0.1",)).save(folder, "outside")
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(folder / "outside.crt", folder / "outside.key")
     made = Outside(authority.certificate.decode())

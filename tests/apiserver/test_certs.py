@@ -12,7 +12,7 @@ def test_the_key_in_a_kubeconfig_names_its_type() -> None:
     """fabric8's client for Java looks for it, and takes other keys for RSA."""
     now = datetime.datetime.now(datetime.UTC)
     ca = certs.make_ca(now)
-    [user] = certs.kubeconfig("https://host", ca, certs.make_client(ca, now, "me"))["users"]
+    [user] = certs.build_kubeconfig("https://host", ca, certs.make_client_cert(ca, now, "me"))["users"]
     key = base64.b64decode(user["user"]["client-key-data"])
     assert key.startswith(b"-----BEGIN EC PRIVATE KEY-----\n")
     assert certs.load_key(key).curve.name == "secp256r1"

@@ -7,16 +7,25 @@ from typing import Any
 
 from actors import Ref, Restart, System, child
 from actors.testing import SimulatedClock
-from orchestrator.apiserver.bootstrap.endpoints import Server, api_endpoints
+from orchestrator.apiserver.bootstrap.endpoints import ServerAddress, build_api_endpoints
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.endpoint_reconciler import MASTER_LEASES, RECONCILE_SECONDS, TTL_SECONDS, plan
+from orchestrator.apiserver.endpoint_reconciler import (
+    MASTER_LEASES,
+    RECONCILE_SECONDS,
+    TTL_SECONDS,
+    plan_endpoint_changes,
+)
 from orchestrator.apiserver.server import ApiServer
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.protocol import Batch, Change, LeaseGrant
 from orchestrator.store.store import Store
 from tests.apiserver.harness import ApiServerHarness, body_of
 
-FIRST, SECOND, OTHER_PORT = Server(6443, "10.0.0.1"), Server(6443, "10.0.0.2"), Server(6444, "10.0.0.1")
+FIRST, SECOND, OTHER_PORT = (
+    ServerAddress(6443, "10.0.0.1"),
+    ServerAddress(6443, "10.0.0.2"),
+    ServerAddress(6444, "10.0.0.1"),
+)
 
 
 class Servers:
@@ -26,24 +35,24 @@ class Servers:
         self.system = system
         self.clock = clock
         self.store = store
-        self.desks: dict[Server, ApiServerHarness] = {}
+        self.desks: dict[ServerAddress, ApiServerHarness] = {}
 
-    async def start(self, server: Server, *, several: bool = True) -> None:
+    async def start(self, server: ServerAddress, *, several: bool = True) -> None:
         config = ServerConfig(advertise_address=server.address, advertise_port=server.port, several=several)
         spec = child(partial(ApiServer, self.store, config), name=_name(server), restart=Restart.TEMPORARY)
         ref = await self.system.spawn(spec)
         self.desks[server] = ApiServerHarness(self.system, ref)
         await self.clock.advance(RECONCILE_SECONDS)
 
-    async def stop(self, server: Server) -> None:
+    async def stop(self, server: ServerAddress) -> None:
         await self.system.stop_actor(self.system.ref(_name(server)))
 
-    async def kill(self, server: Server) -> None:
+    async def kill(self, server: ServerAddress) -> None:
         self.system.kill(_name(server))
         while any(node.path == _name(server) for node in self.system.tree().children):
             await self.clock.advance(0.0)
 
-    async def slices(self, seen_by: Server) -> dict[str, tuple[list[str], int]]:
+    async def slices(self, seen_by: ServerAddress) -> dict[str, tuple[list[str], int]]:
         listed = await self.desks[seen_by].list("endpointslices")
         found = {}
         for item in listed.items or ():
@@ -53,7 +62,7 @@ class Servers:
         return found
 
 
-def _name(server: Server) -> str:
+def _name(server: ServerAddress) -> str:
     return f"{server.port}-{server.address}"
 
 
@@ -154,5 +163,5 @@ async def test_a_slice_of_another_service_stays() -> None:
 
 
 def test_what_stands_as_it_should_is_left_alone() -> None:
-    wanted = api_endpoints([FIRST, OTHER_PORT])
-    assert [change.expect for change in plan(wanted, {}, "now", lambda: "uid")] == [0, 0, 0]
+    wanted = build_api_endpoints([FIRST, OTHER_PORT])
+    assert [change.expect for change in plan_endpoint_changes(wanted, {}, "now", lambda: "uid")] == [0, 0, 0]

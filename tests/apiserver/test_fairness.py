@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.apiserver.fairness import MAX_RUNNING, MAX_RUNNING_PER_USER, MAX_WAITING_PER_USER, Seats
+from orchestrator.apiserver.fairness import MAX_RUNNING, MAX_RUNNING_PER_USER, MAX_WAITING_PER_USER, ConcurrencyLimiter
 from orchestrator.client.protocol import Identity, Verb
 
 JANE, JOE = Identity("jane"), Identity("joe")
@@ -17,18 +17,18 @@ class Room:
     """Runs requests that hold their seats until ``open`` is set."""
 
     def __init__(self) -> None:
-        self.seats = Seats()
+        self.seats = ConcurrencyLimiter()
         self.sitting: list[str] = []
         self.open = asyncio.Event()
 
     async def ask(self, who: Identity) -> None:
-        seat = self.seats.of(who, Verb.GET)
+        seat = self.seats.create_seat(who, Verb.GET)
         await seat.take()
         self.sitting.append(who.user)
         try:
             await self.open.wait()
         finally:
-            seat.leave()
+            seat.release()
 
     async def flood(self, who: Identity, requests: int) -> list[asyncio.Task[None]]:
         tasks = [asyncio.create_task(self.ask(who)) for _ in range(requests)]
@@ -52,7 +52,7 @@ async def test_who_finds_the_line_full_is_turned_away_and_superusers_are_not() -
     with pytest.raises(StatusError) as refused:
         await room.ask(JANE)
     assert refused.value.code == 429
-    assert room.seats.of(Identity("jane", ("system:masters",)), Verb.GET).take_nowait()
+    assert room.seats.create_seat(Identity("jane", ("system:masters",)), Verb.GET).take_nowait()
     room.open.set()
     await asyncio.gather(*tasks)
 
@@ -72,20 +72,20 @@ async def test_who_gives_up_in_the_line_leaves_no_seat_taken() -> None:
 async def test_nobody_sits_down_without_waiting_where_others_wait() -> None:
     room = Room()
     tasks = await room.flood(JANE, MAX_RUNNING_PER_USER + 1)
-    assert not room.seats.of(JANE, Verb.GET).take_nowait()
-    seat = room.seats.of(JOE, Verb.GET)
+    assert not room.seats.create_seat(JANE, Verb.GET).take_nowait()
+    seat = room.seats.create_seat(JOE, Verb.GET)
     assert seat.take_nowait()
-    seat.leave()
+    seat.release()
     room.open.set()
     await asyncio.gather(*tasks)
-    assert room.seats.of(JANE, Verb.GET).take_nowait()
+    assert room.seats.create_seat(JANE, Verb.GET).take_nowait()
 
 
 async def test_who_leaves_while_it_is_given_a_seat_passes_it_on() -> None:
     room = Room()
-    assert all(room.seats.sit_nowait("jane") for _ in range(MAX_RUNNING_PER_USER))
+    assert all(room.seats.acquire_nowait("jane") for _ in range(MAX_RUNNING_PER_USER))
     first, second = await room.flood(JANE, 2)
-    room.seats.rise("jane")
+    room.seats.release("jane")
     first.cancel()
     await asyncio.gather(first, return_exceptions=True)
     await asyncio.sleep(0)
@@ -100,7 +100,7 @@ async def test_seats_of_all_users_are_bound_together() -> None:
     users = [Identity(f"user-{number}") for number in range(4)]
     tasks = [task for who in users[:3] for task in await room.flood(who, MAX_RUNNING_PER_USER)]
     assert len(room.sitting) == MAX_RUNNING
-    seat = room.seats.of(users[3], Verb.GET)
+    seat = room.seats.create_seat(users[3], Verb.GET)
     assert not seat.take_nowait()
     room.open.set()
     await asyncio.gather(*tasks)

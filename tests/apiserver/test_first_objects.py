@@ -12,11 +12,11 @@ import pytest
 from actors import Ref, System
 from orchestrator.apimachinery.encoded import Object, encode
 from orchestrator.apiserver.bootstrap.role_updates import FORMER_AUTO_UPDATE
-from orchestrator.apiserver.bootstrap.roles import AUTO_UPDATE, RBAC, rule, subject
+from orchestrator.apiserver.bootstrap.roles import AUTO_UPDATE, RBAC, build_policy_rule, build_rbac_subject
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.server import ApiServer
-from orchestrator.apiserver.storage import Storage, encoded_of
+from orchestrator.apiserver.storage import StoreClient, encoded_of
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.protocol import Change, SetQuota
 from orchestrator.store.store import Store
@@ -27,8 +27,8 @@ EDIT = object_key(RBAC, "clusterroles", "", "edit")
 BINDING = object_key(RBAC, "clusterrolebindings", "", "system:kube-scheduler")
 READER = object_key(RBAC, "roles", "kube-system", "extension-apiserver-authentication-reader")
 READERS = object_key(RBAC, "rolebindings", "kube-system", "system::extension-apiserver-authentication-reader")
-WIDGETS = rule(("get", "example.com", "widgets"))
-JANE = subject("User", "jane")
+WIDGETS = build_policy_rule(("get", "example.com", "widgets"))
+JANE = build_rbac_subject("User", "jane")
 MINE = {"matchLabels": {"mine": "true"}}
 
 
@@ -37,7 +37,7 @@ class Stopped:
 
     def __init__(self, system: System, store: Ref[Any]) -> None:
         self.system = system
-        self.storage = Storage(store)
+        self.storage = StoreClient(store)
 
     async def start(self) -> ApiServerHarness:
         return ApiServerHarness(
@@ -101,7 +101,7 @@ async def test_an_added_permission_is_in_force_from_the_first_request(cluster: S
 
 
 async def test_a_rule_that_a_wider_one_covers_is_not_missing(cluster: Stopped) -> None:
-    await cluster.change(SCHEDULER, rules=[rule(("*", "*", "*"))])
+    await cluster.change(SCHEDULER, rules=[build_policy_rule(("*", "*", "*"))])
     assert await cluster.run_once() == 0
 
 
@@ -161,14 +161,14 @@ async def test_a_change_between_the_read_and_the_write_is_kept(
 ) -> None:
     default = await cluster.read(SCHEDULER)
     await cluster.change(SCHEDULER, rules=[])
-    commit = Storage.commit
+    commit = StoreClient.commit
 
-    async def overtaken(storage: Storage, changes: list[Change]) -> Any:
-        monkeypatch.setattr(Storage, "commit", commit)
+    async def overtaken(storage: StoreClient, changes: list[Change]) -> Any:
+        monkeypatch.setattr(StoreClient, "commit", commit)
         await cluster.change(SCHEDULER, rules=[WIDGETS])
         return await commit(storage, changes)
 
-    monkeypatch.setattr(Storage, "commit", overtaken)
+    monkeypatch.setattr(StoreClient, "commit", overtaken)
     await cluster.run_once()
     assert (await cluster.read(SCHEDULER))["rules"] == [WIDGETS, *default["rules"]]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from orchestrator import Cluster
-from orchestrator.apiserver.call import manager_of
+from orchestrator.apiserver.call import default_field_manager
 from orchestrator.embedding import Cluster as Embedded
 from tests.cluster.objects import deployment, rolled_out
 
@@ -22,7 +22,7 @@ from tests.cluster.objects import deployment, rolled_out
     ],
 )
 def test_a_user_of_the_process_has_the_name_of_its_program(user: str, manager: str) -> None:
-    assert manager_of(user) == manager
+    assert default_field_manager(user) == manager
 
 
 async def managers(cluster: Embedded, kind: str, name: str) -> set[tuple[str, str]]:

@@ -9,13 +9,13 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 
 from orchestrator.apiserver import tokens
 from orchestrator.apiserver.certs import key_pem, new_key
-from orchestrator.apiserver.tokens import Claims, InvalidToken, Tokens
+from orchestrator.apiserver.tokens import InvalidToken, TokenClaims, TokenSigner
 
-CLAIMS = Claims("default", "web", "1", audiences=("api",), id="t")
+CLAIMS = TokenClaims("default", "web", "1", audiences=("api",), id="t")
 
 
 def test_a_token_is_verified_once_and_still_expires() -> None:
-    signer = Tokens(key_pem(new_key()), "https://issuer")
+    signer = TokenSigner(key_pem(new_key()), "https://issuer")
     token = signer.sign(CLAIMS, 100, 200)
     assert signer.read(token, 100) is signer.read(token, 199)
     for now, why in ((200, "has expired"), (99, "not yet valid")):
@@ -25,9 +25,9 @@ def test_a_token_is_verified_once_and_still_expires() -> None:
 
 def test_a_wrong_token_is_refused_each_time(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tokens, "MAX_VERIFIED", 2)
-    signer = Tokens(key_pem(new_key()), "https://issuer")
+    signer = TokenSigner(key_pem(new_key()), "https://issuer")
     good = [signer.sign(CLAIMS, 100, 200 + number) for number in range(3)]
-    forged = Tokens(key_pem(new_key()), "https://issuer").sign(CLAIMS, 100, 200)
+    forged = TokenSigner(key_pem(new_key()), "https://issuer").sign(CLAIMS, 100, 200)
     for _ in range(2):
         with pytest.raises(InvalidToken, match="Signature verification failed"):
             signer.read(forged, 150)
@@ -44,10 +44,12 @@ KEYS = {
 @pytest.mark.parametrize("algorithm", KEYS)
 def test_keys_of_each_type_sign(algorithm: str) -> None:
     key = KEYS[algorithm]()
-    signer = Tokens(key.private_bytes(Encoding.PEM, PrivateFormat.TraditionalOpenSSL, NoEncryption()), "https://issuer")
+    signer = TokenSigner(
+        key.private_bytes(Encoding.PEM, PrivateFormat.TraditionalOpenSSL, NoEncryption()), "https://issuer"
+    )
     token = signer.sign(CLAIMS, 100, 200)
     assert signer.read(token, 150) == CLAIMS
     [public] = signer.jwks()["keys"]
     assert (public["alg"], public["kid"]) == (algorithm, jwt.get_unverified_header(token)["kid"])
     assert jwt.PyJWK(public).key == key.public_key()
-    assert signer.discovery()["id_token_signing_alg_values_supported"] == [algorithm]
+    assert signer.discovery_document()["id_token_signing_alg_values_supported"] == [algorithm]

@@ -5,7 +5,7 @@ from typing import Any
 import msgspec
 
 from actors import Actor, System
-from orchestrator.bench.census import census, reach, weight
+from orchestrator.bench.census import get_allocated_size, measure_actor_memory, measure_reachable
 
 
 class Leaf(msgspec.Struct, frozen=True, gc=False):
@@ -31,9 +31,9 @@ class Reader(Actor):
 
 def test_an_object_that_is_reached_twice_counts_once() -> None:
     part = bytes(1000)
-    size, count = reach([[part, part], Leaf(part)], set())
+    size, count = measure_reachable([[part, part], Leaf(part)], set())
     assert count == 3
-    assert size == weight([part, part]) + weight(part) + weight(Leaf(part))
+    assert size == get_allocated_size([part, part]) + get_allocated_size(part) + get_allocated_size(Leaf(part))
 
 
 async def test_an_object_that_the_store_shares_counts_for_the_store() -> None:
@@ -41,6 +41,6 @@ async def test_an_object_that_the_store_shares_counts_for_the_store() -> None:
     async with System("census") as system:
         await system.spawn(Reader, part, name="reader")
         await system.spawn(Store, part, name="store")
-        held = census(system)
+        held = measure_actor_memory(system)
     assert held["Store"][0] > 100_000
     assert held["Reader"][0] < 10_000

@@ -2,7 +2,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.bench.recount import counted, placed, served
+from orchestrator.bench.recount import check_endpoints, check_placement, check_replica_counts
 
 
 def pod(name: str, node: str = "n", *, ready: bool = True, ip: str = "", cpu: str = "1", owner: str = "rs") -> Any:
@@ -26,24 +26,24 @@ NODES: Any = {"n": {"metadata": {"name": "n"}, "status": {"allocatable": {"cpu":
 
 
 def test_pods_that_fit_on_existing_nodes_are_correct() -> None:
-    assert placed([pod("a"), pod("b")], NODES) == []
+    assert check_placement([pod("a"), pod("b")], NODES) == []
 
 
 def test_an_overcommitted_node_is_reported() -> None:
-    assert placed([pod("a"), pod("b", cpu="1500m")], NODES) == ["node n has 2 of cpu, its pods ask for 2500m"]
+    assert check_placement([pod("a"), pod("b", cpu="1500m")], NODES) == ["node n has 2 of cpu, its pods ask for 2500m"]
 
 
 def test_a_pod_without_an_existing_node_is_reported() -> None:
-    assert len(placed([pod("a", ""), pod("b", "gone")], NODES)) == 2
+    assert len(check_placement([pod("a", ""), pod("b", "gone")], NODES)) == 2
 
 
 def test_two_pods_with_the_same_address_are_reported() -> None:
-    assert len(placed([pod("a", ip="1"), pod("b", ip="1")], NODES)) == 2
+    assert len(check_placement([pod("a", ip="1"), pod("b", ip="1")], NODES)) == 2
 
 
 def test_a_wrong_count_in_a_status_is_reported() -> None:
     owner = {"metadata": {"name": "web", "uid": "rs"}, "status": {"replicas": 2, "readyReplicas": 2}}
-    found = counted([pod("a"), pod("b", ready=False)], [owner], [])
+    found = check_replica_counts([pod("a"), pod("b", ready=False)], [owner], [])
     assert found == ["ReplicaSet web says 2 readyReplicas, there are 1"]
 
 
@@ -52,5 +52,5 @@ def test_wrong_endpoints_of_a_service_are_reported() -> None:
     labels = {"kubernetes.io/service-name": "web"}
     endpoint = {"addresses": ["a"], "conditions": {"ready": True}}
     one = {"metadata": {"name": "web-1", "namespace": "default", "labels": labels}, "endpoints": [endpoint]}
-    assert served([pod("a")], [service], [one]) == []
-    assert len(served([pod("a"), pod("b")], [service], [one])) == 1
+    assert check_endpoints([pod("a")], [service], [one]) == []
+    assert len(check_endpoints([pod("a"), pod("b")], [service], [one])) == 1

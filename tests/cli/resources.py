@@ -5,21 +5,23 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any, cast
 
-from orchestrator.cli.remote.connection import ApiError, Connection
+from orchestrator.cli.remote.connection import ApiConnection, ApiError
 from orchestrator.cli.remote.discovery import Discovery
-from orchestrator.cli.remote.resource import Resource
-from orchestrator.cli.remote.session import Session
-from orchestrator.client.kubeconfig import Access
+from orchestrator.cli.remote.resource import DiscoveredResource
+from orchestrator.cli.remote.session import CommandSession
+from orchestrator.client.kubeconfig import ClusterAccess
 
-PODS = Resource("", "v1", "pods", "pod", "Pod", True, ("po",), ("all",), ("get", "list"), ("log",))
-SERVICES = Resource("", "v1", "services", "service", "Service", True, ("svc",), ("all",))
-NODES = Resource("", "v1", "nodes", "node", "Node", False, ("no",))
-EVENTS = Resource("", "v1", "events", "event", "Event", True, ("ev",))
-DEPLOYMENTS = Resource(
+PODS = DiscoveredResource("", "v1", "pods", "pod", "Pod", True, ("po",), ("all",), ("get", "list"), ("log",))
+SERVICES = DiscoveredResource("", "v1", "services", "service", "Service", True, ("svc",), ("all",))
+NODES = DiscoveredResource("", "v1", "nodes", "node", "Node", False, ("no",))
+EVENTS = DiscoveredResource("", "v1", "events", "event", "Event", True, ("ev",))
+DEPLOYMENTS = DiscoveredResource(
     "apps", "v1", "deployments", "deployment", "Deployment", True, ("deploy",), ("all",), (), ("scale",)
 )
-OLD_DEPLOYMENTS = Resource("apps", "v1beta1", "deployments", "deployment", "Deployment", True, preferred=False)
-METRIC_PODS = Resource("metrics.k8s.io", "v1beta1", "pods", "", "PodMetrics", True)
+OLD_DEPLOYMENTS = DiscoveredResource(
+    "apps", "v1beta1", "deployments", "deployment", "Deployment", True, preferred=False
+)
+METRIC_PODS = DiscoveredResource("metrics.k8s.io", "v1beta1", "pods", "", "PodMetrics", True)
 SERVED = (PODS, SERVICES, NODES, EVENTS, DEPLOYMENTS, OLD_DEPLOYMENTS, METRIC_PODS)
 
 
@@ -27,7 +29,7 @@ class Answers:
     """A fake connection: returns documents by path and 404 for other paths."""
 
     def __init__(self, documents: dict[str, dict[str, Any]]) -> None:
-        self.access = Access(server="https://example:6443")
+        self.access = ClusterAccess(server="https://example:6443")
         self.warnings: list[str] = []
         self.asked: list[str] = []
         self._documents = documents
@@ -39,9 +41,9 @@ class Answers:
         return self._documents[path]
 
 
-def session(documents: dict[str, dict[str, Any]] | None = None) -> Session:
-    connection = cast(Connection, Answers(documents or {}))
+def session(documents: dict[str, dict[str, Any]] | None = None) -> CommandSession:
+    connection = cast(ApiConnection, Answers(documents or {}))
     served = Discovery(connection, Path("/nonexistent"), now=0.0)
     served._resources = SERVED
     served._fresh = True
-    return Session(connection, served, "default", now=1000.0)
+    return CommandSession(connection, served, "default", now=1000.0)

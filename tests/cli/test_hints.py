@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.cli.hints import podium, select
+from orchestrator.cli.hints import format_kubeconfig_export, format_podium_command
 from orchestrator.cli.main import main
 
 
@@ -18,21 +18,24 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def test_the_usual_directory_is_not_named(home: Path) -> None:
-    assert podium("down", home / "usual") == "podium down"
+    assert format_podium_command("down", home / "usual") == "podium down"
 
 
 def test_another_directory_is_named_and_quoted(home: Path) -> None:
     other = home / "two words; $HOME"
-    assert shlex.split(podium("down --grace-period 0", other)) == [
+    assert shlex.split(format_podium_command("down --grace-period 0", other)) == [
         *("podium", "down", "--grace-period", "0", "--data-dir"),
         str(other),
     ]
-    assert shlex.split(select(other / "kubeconfig")) == ["export", f"KUBECONFIG={other / 'kubeconfig'}"]
+    assert shlex.split(format_kubeconfig_export(other / "kubeconfig")) == [
+        "export",
+        f"KUBECONFIG={other / 'kubeconfig'}",
+    ]
 
 
 def test_a_relative_directory_is_named_from_the_root(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(home)
-    assert podium("up", Path("here")) == f"podium up --data-dir {home / 'here'}"
+    assert format_podium_command("up", Path("here")) == f"podium up --data-dir {home / 'here'}"
 
 
 @pytest.mark.parametrize("command", ["status", "kubeconfig"])

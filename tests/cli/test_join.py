@@ -9,7 +9,7 @@ import pytest
 
 from orchestrator.cli import join, token
 from orchestrator.cli.main import main
-from orchestrator.client.joining import Cluster
+from orchestrator.client.joining import ClusterInfo
 from orchestrator.joining.errors import JoinError
 from orchestrator.joining.record import Membership
 
@@ -24,40 +24,42 @@ from orchestrator.joining.record import Membership
     ],
 )
 def test_a_server_is_a_host_with_a_port(text: str, url: str) -> None:
-    assert join.server(text) == url
+    assert join.parse_server_url(text) == url
 
 
 @pytest.mark.parametrize("text", ["http://10.0.0.1", "https://10.0.0.1/api", "https://", "https://10.0.0.1:port"])
 def test_what_is_no_server_is_refused(text: str) -> None:
     with pytest.raises(argparse.ArgumentTypeError, match="expected https://HOST:PORT"):
-        join.server(text)
+        join.parse_server_url(text)
 
 
 def test_the_members_of_a_control_plane_are_named_with_commas() -> None:
-    assert join.servers("10.0.0.1, 10.0.0.2:7443,https://10.0.0.1") == [
+    assert join.parse_servers("10.0.0.1, 10.0.0.2:7443,https://10.0.0.1") == [
         "https://10.0.0.1:6443",
         "https://10.0.0.2:7443",
     ]
     with pytest.raises(argparse.ArgumentTypeError):
-        join.servers("10.0.0.1,")
+        join.parse_servers("10.0.0.1,")
 
 
 def test_a_node_learns_of_more_members_but_stays_in_its_cluster(tmp_path: Path) -> None:
     first, second, third = (f"https://10.0.0.{number}:6443" for number in (1, 2, 3))
-    cluster = Cluster("", first, "10.96.0.0/12", "cluster.local", "0.1.0")
-    held = join.moved(Membership(url=first, cluster=cluster, name="a", address="10.0.0.9"), [second, first], tmp_path)
+    cluster = ClusterInfo("", first, "10.96.0.0/12", "cluster.local", "0.1.0")
+    held = join.replace_server_urls(
+        Membership(url=first, cluster=cluster, name="a", address="10.0.0.9"), [second, first], tmp_path
+    )
     assert (held.url, held.others) == (second, (first,))
     with pytest.raises(JoinError, match="belongs to a node of"):
-        join.moved(held, [third], tmp_path)
+        join.replace_server_urls(held, [third], tmp_path)
 
 
 def test_labels_and_taints_are_read() -> None:
-    assert join.labels("zone=a,disk=") == {"zone": "a", "disk": ""}
-    assert join.taints("gpu=yes:NoSchedule,spot:NoExecute") == [
+    assert join.parse_labels("zone=a,disk=") == {"zone": "a", "disk": ""}
+    assert join.parse_taints("gpu=yes:NoSchedule,spot:NoExecute") == [
         {"key": "gpu", "effect": "NoSchedule", "value": "yes"},
         {"key": "spot", "effect": "NoExecute"},
     ]
-    for wrong, read in (("zone", join.labels), ("gpu=yes", join.taints), ("gpu:Never", join.taints)):
+    for wrong, read in (("zone", join.parse_labels), ("gpu=yes", join.parse_taints), ("gpu:Never", join.parse_taints)):
         with pytest.raises(argparse.ArgumentTypeError):
             read(wrong)
 
@@ -81,19 +83,19 @@ def test_the_first_start_needs_the_whole_command(tmp_path: Path, capsys: pytest.
 
 
 def test_the_secret_of_a_token_is_the_one_of_kubeadm() -> None:
-    made = token.secret("abcdef.0123456789abcdef", 1_800_000_000.0, "")
+    made = token.build_token_secret("abcdef.0123456789abcdef", 1_800_000_000.0, "")
     assert (made["metadata"]["name"], made["type"]) == ("bootstrap-token-abcdef", "bootstrap.kubernetes.io/token")
-    assert token.decoded(made) == {
+    assert token.decode_secret_data(made) == {
         "token-id": "abcdef",
         "token-secret": "0123456789abcdef",
         "usage-bootstrap-authentication": "true",
         "auth-extra-groups": "system:bootstrappers:podium:nodes",
         "expiration": "2027-01-15T08:00:00Z",
     }
-    assert "expiration" not in token.decoded(token.secret("abcdef.0123456789abcdef", None, ""))
+    assert "expiration" not in token.decode_secret_data(token.build_token_secret("abcdef.0123456789abcdef", None, ""))
 
 
 def test_the_list_says_when_tokens_end() -> None:
     found = [{"token-id": "a"}, {"token-id": "b", "expiration": "2027-01-15T08:00:00Z", "description": "for b"}]
-    assert token.rows(found, 1_800_000_000.0 - 3600) == [("a", "never", ""), ("b", "in 1 h 0 min", "for b")]
-    assert token.rows(found[1:], 1_800_000_001.0) == [("b", "has ended", "for b")]
+    assert token.build_token_rows(found, 1_800_000_000.0 - 3600) == [("a", "never", ""), ("b", "in 1 h 0 min", "for b")]
+    assert token.build_token_rows(found[1:], 1_800_000_001.0) == [("b", "has ended", "for b")]

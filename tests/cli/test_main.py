@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.cli.commands import VERBS
-from orchestrator.cli.main import main, parsed
+from orchestrator.cli.main import main, parse_arguments
 
 HEAVY = ("asyncio", "aiohttp", "orjson", "rich", "cryptography", "numpy", "actors", "orchestrator.store")
 """Slow imports that ``podium get`` must avoid."""
@@ -26,12 +26,12 @@ def test_every_verb_has_a_help_page(command: object, capsys: pytest.CaptureFixtu
 def test_names_may_stand_before_and_after_options() -> None:
     parser = argparse.ArgumentParser()
     importlib.import_module("orchestrator.cli.verb.get").arguments(parser)
-    options = parsed(parser, ["pods", "-n", "shop", "web-1", "-o", "wide", "web-2"])
+    options = parse_arguments(parser, ["pods", "-n", "shop", "web-1", "-o", "wide", "web-2"])
     assert options.what == ["pods", "web-1", "web-2"]
 
 
 def test_arguments_after_two_dashes_are_not_parsed() -> None:
-    options = parsed(argparse.ArgumentParser(), ["--", "sh", "-c", "--", "x"])
+    options = parse_arguments(argparse.ArgumentParser(), ["--", "sh", "-c", "--", "x"])
     assert options.after == ["sh", "-c", "--", "x"]
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.cli.main import main
-from orchestrator.cli.reset import MADE
+from orchestrator.cli.reset import CLUSTER_FILES
 from orchestrator.daemon.datadir import DaemonRecord, process_start_ticks, write_record
 from orchestrator.kubelet.runtime.docker import tool
 
@@ -19,7 +19,7 @@ pytestmark = pytest.mark.real_loop
 
 def fill(folder: Path) -> None:
     """Create everything that a cluster may create, and a file of the user."""
-    for name in MADE:
+    for name in CLUSTER_FILES:
         (folder / name / "below").mkdir(parents=True)
     (folder / "podium.yaml").write_text("nodes: 3")
 
@@ -61,7 +61,7 @@ def test_files_of_another_user_are_named(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     fill(tmp_path)
-    monkeypatch.setattr(tool, "removed_here", lambda folder: folder.name != "claims")
+    monkeypatch.setattr(tool, "try_remove_locally", lambda folder: folder.name != "claims")
     assert reset(tmp_path) == 1
     assert capsys.readouterr().err.startswith(
         f"podium reset: {tmp_path}/claims: there are files of another user; repeat it when Docker answers"

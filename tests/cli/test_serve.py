@@ -9,7 +9,7 @@ import pytest
 
 from orchestrator.cli.store import serve
 from orchestrator.cli.terminal import CommandError
-from orchestrator.composition.membership import store_name, tls
+from orchestrator.composition.membership import format_store_name, load_member_tls
 
 THREE = "1=10.0.0.1:2380,2=10.0.0.2:2380,3=10.0.0.3:2380"
 
@@ -23,8 +23,8 @@ def options(folder: Path, *words: str) -> argparse.Namespace:
 
 
 def test_a_single_store_needs_no_keys(tmp_path: Path) -> None:
-    config = serve.configured(options(tmp_path))
-    assert (config.member, config.members, store_name(config)) == (0, {}, "local")
+    config = serve.build_store_config(options(tmp_path))
+    assert (config.member, config.members, format_store_name(config)) == (0, {}, "local")
     assert not (tmp_path / "pki").exists()
 
 
@@ -33,19 +33,19 @@ def test_members_have_keys_of_one_authority(tmp_path: Path) -> None:
     for number in (1, 2):
         data = tmp_path / str(number)
         words = ("--member", str(number), "--members", THREE, "--authority", str(keys))
-        config = serve.configured(options(data, *words))
+        config = serve.build_store_config(options(data, *words))
         assert config.members[3] == "tcp://10.0.0.3:2380"
-        assert store_name(config) == f"member-{number}"
-        assert tls(data / "pki", number).context(server=True)
+        assert format_store_name(config) == f"member-{number}"
+        assert load_member_tls(data / "pki", number).context(server=True)
         assert (data / "pki" / "ca.crt").read_bytes() == (keys / "ca.crt").read_bytes()
         assert not (data / "pki" / "ca.key").exists()
 
 
 def test_a_member_that_has_its_keys_needs_no_authority(tmp_path: Path) -> None:
     words = ("--member", "1", "--members", THREE)
-    serve.configured(options(tmp_path, *words, "--authority", str(tmp_path / "keys")))
+    serve.build_store_config(options(tmp_path, *words, "--authority", str(tmp_path / "keys")))
     before = sorted(path.name for path in (tmp_path / "pki").iterdir())
-    serve.configured(options(tmp_path, *words))
+    serve.build_store_config(options(tmp_path, *words))
     assert sorted(path.name for path in (tmp_path / "pki").iterdir()) == before
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.cli.terminal import CommandError
-from orchestrator.cli.test import read_rules, surroundings
+from orchestrator.cli.test import build_environment, read_rules
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from tests.cli.starts import pair
 
@@ -85,7 +85,7 @@ def test_the_command_gets_a_cluster_and_its_exit_code_is_passed_on(tmp_path: Pat
 
 def test_the_command_finds_this_cluster_and_these_stand_ins(tmp_path: Path) -> None:
     given = {"USE_EXISTING_CLUSTER": "true", "KUBECONFIG": "other", "KUBEBUILDER_ASSETS": "binaries"}
-    found = surroundings(tmp_path / "kubeconfig", {"KUBEBUILDER_ASSETS": "ours"}, given)
+    found = build_environment(tmp_path / "kubeconfig", {"KUBEBUILDER_ASSETS": "ours"}, given)
     assert (found["USE_EXISTING_CLUSTER"], found["KUBEBUILDER_ASSETS"]) == ("true", "ours")
     assert found["KUBECONFIG"] == str(tmp_path / "kubeconfig")
 

@@ -55,7 +55,7 @@ def start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Captur
         assert main(["up", "--detach", "--data-dir", str(tmp_path), *options]) == 0
         return started[-1], capsys.readouterr().err
 
-    monkeypatch.setattr(up, "detach", detach)
+    monkeypatch.setattr(up, "start_detached_daemon", detach)
     return start
 
 

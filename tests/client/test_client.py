@@ -11,11 +11,17 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client import requests
 from orchestrator.client.client import Client
-from orchestrator.client.election import Election
+from orchestrator.client.election import LeaderElector
 from orchestrator.client.kinds import CONFIGMAPS, EVENTS, LEASES
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import MAX_BATCH_REQUESTS, Identity, Request, Response
-from orchestrator.client.recorder import BURST, MAX_MESSAGE_CHARACTERS, MAX_TOGETHER, Involved, record
+from orchestrator.client.recorder import (
+    BURST,
+    MAX_MESSAGE_CHARACTERS,
+    MAX_RECORDS_PER_MESSAGE,
+    InvolvedObject,
+    build_event_record,
+)
 from tests.controllers.harness import ControllerHarness
 
 
@@ -77,7 +83,7 @@ async def test_a_large_batch_is_split_at_the_bound() -> None:
 
 async def test_equal_events_are_counted_and_their_rate_is_limited() -> None:
     async with ControllerHarness.start() as s:
-        about = Involved("v1", "Pod", "default", "web", "uid-1")
+        about = InvolvedObject("v1", "Pod", "default", "web", "uid-1")
         for _ in range(3):
             s.recorder.event(about, "Normal", "Started", "it runs")
             await s.settle(1.0)
@@ -91,8 +97,13 @@ async def test_equal_events_are_counted_and_their_rate_is_limited() -> None:
 
 async def test_events_of_one_message_are_written_and_counted_separately() -> None:
     async with ControllerHarness.start() as s:
-        abouts = [Involved("v1", "Pod", "default", f"p{number}", f"uid-{number}") for number in range(MAX_TOGETHER + 3)]
-        said = [record(about, "Normal", "Scheduled", "m" * (MAX_MESSAGE_CHARACTERS + 1)) for about in abouts]
+        abouts = [
+            InvolvedObject("v1", "Pod", "default", f"p{number}", f"uid-{number}")
+            for number in range(MAX_RECORDS_PER_MESSAGE + 3)
+        ]
+        said = [
+            build_event_record(about, "Normal", "Scheduled", "m" * (MAX_MESSAGE_CHARACTERS + 1)) for about in abouts
+        ]
         s.recorder.events([*said, said[0]])
         await s.settle(1.0)
         events = await s.objects(EVENTS)
@@ -121,7 +132,7 @@ async def test_one_candidate_leads_and_another_follows_when_it_dies() -> None:
     async with ControllerHarness.start() as s:
         for name in ("one", "two"):
             spec = child(Leader, name)
-            await s.system.spawn(child(Election, s.client, "kube-system", "lock", name, spec), name=name)
+            await s.system.spawn(child(LeaderElector, s.client, "kube-system", "lock", name, spec), name=name)
         await s.settle(5.0)
         assert len(Leader.running) == 1
         await s.client.patch(LEASES, "lock", "kube-system", {"spec": {"holderIdentity": "ghost"}})

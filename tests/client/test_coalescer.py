@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from actors import Actor, Ref, System
-from orchestrator.client.coalescer import Coalescer
+from orchestrator.client.coalescer import BatchCoalescer
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import CONFIGMAPS
 from orchestrator.client.mailbox import MailboxTransport
@@ -60,7 +60,7 @@ async def served() -> AsyncIterator[tuple[Ref[Any], Seen]]:
 
 
 def clients(api: Ref[Any], count: int) -> list[MailboxTransport]:
-    coalescer = Coalescer(api)
+    coalescer = BatchCoalescer(api)
     return [MailboxTransport(api, Identity(f"node-{number}"), coalescer) for number in range(count)]
 
 

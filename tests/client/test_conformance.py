@@ -18,7 +18,7 @@ from orchestrator.client.client import Client
 from orchestrator.client.fake import FakeApi
 from orchestrator.client.kinds import CONFIGMAPS, DEPLOYMENTS
 from orchestrator.client.mailbox import MailboxTransport
-from orchestrator.client.protocol import Identity, Want
+from orchestrator.client.protocol import Identity, ResponseDetail
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.protocol import Changes
 from orchestrator.store.store import Store
@@ -170,7 +170,7 @@ async def test_a_list_is_filtered_by_selectors(server: str) -> None:
 @SERVERS
 async def test_a_batch_can_return_revisions_without_objects(server: str) -> None:
     async with serving(server) as (_, client):
-        writes = [requests.create(CONFIGMAPS, config(name), want=Want.REVISION) for name in ("a", "b", "a")]
+        writes = [requests.create(CONFIGMAPS, config(name), want=ResponseDetail.REVISION) for name in ("a", "b", "a")]
         responses = await client.batch(writes)
         assert [response.code for response in responses] == [201, 201, 409]
         assert responses[0].object is None

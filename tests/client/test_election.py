@@ -7,11 +7,11 @@ from typing import Any
 from actors import Actor, System, child
 from orchestrator import Cluster
 from orchestrator.client.client import Client
-from orchestrator.client.election import LEASE_SECONDS, RENEW_SECONDS, RETRY_SECONDS, Election
+from orchestrator.client.election import LEASE_SECONDS, RENEW_SECONDS, RETRY_SECONDS, LeaderElector
 from orchestrator.client.kinds import LEASES
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Request, Response
-from orchestrator.composition.identities import MASTERS
+from orchestrator.composition.identities import ADMIN_IDENTITY
 
 
 class Worker(Actor):
@@ -24,7 +24,7 @@ class Mute(MailboxTransport):
     silent = False
 
     def __init__(self, cluster: Cluster) -> None:
-        super().__init__(cluster.api, MASTERS)
+        super().__init__(cluster.api, ADMIN_IDENTITY)
         self._clock = cluster.system.clock
 
     async def request(self, request: Request) -> Response:
@@ -40,7 +40,7 @@ def leading(system: System, name: str) -> bool:
 async def stand(cluster: Cluster, name: str) -> Mute:
     transport = Mute(cluster)
     client = Client(transport)
-    await cluster.system.spawn(lambda: Election(client, "default", "part", name, child(Worker)), name=name)
+    await cluster.system.spawn(lambda: LeaderElector(client, "default", "part", name, child(Worker)), name=name)
     return transport
 
 

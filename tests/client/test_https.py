@@ -15,9 +15,9 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client import requests
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
-from orchestrator.client.https import HttpTransport, body, path, query
+from orchestrator.client.https import HttpTransport, build_query_string, build_request_body, build_url_path
 from orchestrator.client.kinds import CONFIGMAPS, DEPLOYMENTS, NODES
-from orchestrator.client.kubeconfig import Access
+from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.protocol import Options
 from orchestrator.store.protocol import Changes, Refusal, WatchEnded
 
@@ -28,19 +28,19 @@ def config(name: str, revision: int) -> Object:
 
 
 def test_paths_are_those_of_the_api() -> None:
-    assert path(CONFIGMAPS.target("default", "a")) == "/api/v1/namespaces/default/configmaps/a"
-    assert path(DEPLOYMENTS.target("x", "web", "scale")) == "/apis/apps/v1/namespaces/x/deployments/web/scale"
-    assert path(NODES.target("ignored", "one")) == "/api/v1/nodes/one"
+    assert build_url_path(CONFIGMAPS.target("default", "a")) == "/api/v1/namespaces/default/configmaps/a"
+    assert build_url_path(DEPLOYMENTS.target("x", "web", "scale")) == "/apis/apps/v1/namespaces/x/deployments/web/scale"
+    assert build_url_path(NODES.target("ignored", "one")) == "/api/v1/nodes/one"
 
 
 def test_only_options_that_are_set_are_in_the_query() -> None:
-    assert query(Options()) == ""
-    assert query(Options(label_selector="a=b", limit=5)) == "?labelSelector=a%3Db&limit=5"
+    assert build_query_string(Options()) == ""
+    assert build_query_string(Options(label_selector="a=b", limit=5)) == "?labelSelector=a%3Db&limit=5"
 
 
 def test_the_options_of_a_delete_are_its_body() -> None:
     request = requests.delete(CONFIGMAPS, "a", "default", uid="u-1", grace_seconds=0, propagation="Foreground")
-    content = orjson.loads(body(request) or b"")
+    content = orjson.loads(build_request_body(request) or b"")
     assert content["preconditions"] == {"uid": "u-1"}
     assert (content["gracePeriodSeconds"], content["propagationPolicy"]) == (0, "Foreground")
 
@@ -89,7 +89,7 @@ async def test_lists_watches_and_errors_are_the_same_as_by_mailbox() -> None:
     app.router.add_get("/api/v1/configmaps", items)
     app.router.add_get("/api/v1/namespaces/default/configmaps/none", missing)
     runner, url = await serve(app)
-    transport = HttpTransport(Access(url))
+    transport = HttpTransport(ClusterAccess(url))
     client = Client(transport)
     async with System() as system:
         listing = await client.list(CONFIGMAPS)
@@ -124,7 +124,7 @@ async def test_requests_switch_to_the_next_server_and_stay_there() -> None:
     app.router.add_get("/api/v1/namespaces/default/configmaps/a", answer)
     app.router.add_post("/api/v1/namespaces/default/configmaps", answer)
     runner, url = await serve(app)
-    transport = HttpTransport(Access("http://127.0.0.1:1", others=("http://127.0.0.1:2", url)))
+    transport = HttpTransport(ClusterAccess("http://127.0.0.1:1", others=("http://127.0.0.1:2", url)))
     client = Client(transport)
     await client.create(CONFIGMAPS, {"metadata": {"name": "a"}}, "default")
     await client.get(CONFIGMAPS, "a", "default")
@@ -155,7 +155,7 @@ async def test_a_write_without_a_reply_is_not_repeated() -> None:
         runner, url = await serve(app)
         runners.append(runner)
         urls.append(url)
-    transport = HttpTransport(Access(urls[0], others=(urls[1],)))
+    transport = HttpTransport(ClusterAccess(urls[0], others=(urls[1],)))
     client = Client(transport)
     with pytest.raises(TransportError):
         await client.create(CONFIGMAPS, {"metadata": {"name": "a"}}, "default")
@@ -169,7 +169,7 @@ async def test_a_write_without_a_reply_is_not_repeated() -> None:
 
 @pytest.mark.real_loop
 async def test_an_unreachable_server_is_a_transport_error() -> None:
-    client = Client(HttpTransport(Access("http://127.0.0.1:1")))
+    client = Client(HttpTransport(ClusterAccess("http://127.0.0.1:1")))
     with pytest.raises(TransportError, match="expected an answer"):
         await client.get(CONFIGMAPS, "a", "default")
     await client.transport.close()

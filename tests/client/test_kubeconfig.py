@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.client.errors import KubeconfigError
-from orchestrator.client.kubeconfig import in_cluster, load
+from orchestrator.client.kubeconfig import load_in_cluster_config, load_kubeconfig
 
 
 def write(folder: Path, text: str) -> Path:
@@ -30,7 +30,7 @@ users: [{{name: u, user: {user}}}]
 def test_certificates_may_be_inline_or_in_files(tmp_path: Path) -> None:
     (tmp_path / "tls.key").write_bytes(b"KEY")
     inline = base64.b64encode(b"CERT").decode()
-    access = load(write(tmp_path, document(f"{{client-certificate-data: {inline}, client-key: tls.key}}")))
+    access = load_kubeconfig(write(tmp_path, document(f"{{client-certificate-data: {inline}, client-key: tls.key}}")))
     assert (access.server, access.namespace) == ("https://127.0.0.1:6443", "team")
     assert (access.authority, access.certificate, access.key) == (b"CA", b"CERT", b"KEY")
 
@@ -38,28 +38,30 @@ def test_certificates_may_be_inline_or_in_files(tmp_path: Path) -> None:
 def test_the_error_for_an_unknown_context_lists_the_known_ones(tmp_path: Path) -> None:
     path = write(tmp_path, document("{token: t}"))
     with pytest.raises(KubeconfigError, match="expected a context named 'there', found here"):
-        load(path, context="there")
+        load_kubeconfig(path, context="there")
 
 
 def test_the_error_for_a_missing_file_has_its_path(tmp_path: Path) -> None:
     with pytest.raises(KubeconfigError, match="nowhere: expected a readable file"):
-        load(tmp_path / "nowhere")
+        load_kubeconfig(tmp_path / "nowhere")
 
 
 def test_further_servers_are_read_from_an_extension(tmp_path: Path) -> None:
     servers = '["https://127.0.0.1:6443", "https://127.0.0.1:6444/", "https://127.0.0.1:6445"]'
     extension = f"extensions: [{{name: podium.dev/servers, extension: {servers}}}], certificate-authority-data"
     text = document("{token: t}").replace("certificate-authority-data", extension)
-    access = load(write(tmp_path, text))
+    access = load_kubeconfig(write(tmp_path, text))
     assert access.others == ("https://127.0.0.1:6444", "https://127.0.0.1:6445")
-    assert access.next().server == "https://127.0.0.1:6444"
-    assert access.next().next().next() == access
+    assert access.rotate_servers().server == "https://127.0.0.1:6444"
+    assert access.rotate_servers().rotate_servers().rotate_servers() == access
     with pytest.raises(KubeconfigError, match=r"a list of servers in the extension podium\.dev/servers"):
-        load(write(tmp_path, text.replace(servers, "7")))
+        load_kubeconfig(write(tmp_path, text.replace(servers, "7")))
 
 
 def test_a_pod_uses_its_service_account(tmp_path: Path) -> None:
     for name in ("token", "ca.crt", "namespace"):
         (tmp_path / name).write_text(name)
-    access = in_cluster(tmp_path, {"KUBERNETES_SERVICE_HOST": "10.96.0.1", "KUBERNETES_SERVICE_PORT": "443"})
+    access = load_in_cluster_config(
+        tmp_path, {"KUBERNETES_SERVICE_HOST": "10.96.0.1", "KUBERNETES_SERVICE_PORT": "443"}
+    )
     assert (access.server, access.token_file) == ("https://10.96.0.1:443", str(tmp_path / "token"))

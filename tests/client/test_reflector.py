@@ -15,7 +15,7 @@ from orchestrator.client.client import Client, Listing
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import CONFIGMAPS
 from orchestrator.client.protocol import Request, Response
-from orchestrator.client.reflector import CREDIT_FRAMES, SILENCE_SECONDS, Query, Reflector
+from orchestrator.client.reflector import CREDIT_FRAMES, SILENCE_SECONDS, Reflector, WatchQuery
 from orchestrator.client.transport import Subscription, Transport
 from orchestrator.store.protocol import Changes, Event, Refusal, Unwatch, Value
 from tests.controllers.harness import ControllerHarness
@@ -83,13 +83,13 @@ class Names(Reflector):
         self.lists: list[list[str]] = []
         self.changes: list[str] = []
 
-    def _query(self) -> Query:
-        return Query(CONFIGMAPS, "default")
+    def _build_watch_query(self) -> WatchQuery:
+        return WatchQuery(CONFIGMAPS, "default")
 
-    async def _replace(self, listing: Listing) -> None:
+    async def _replace_objects(self, listing: Listing) -> None:
         self.lists.append([obj["metadata"]["name"] for obj in listing.objects()])
 
-    def _apply(self, events: list[Event]) -> None:
+    def _apply_watch_events(self, events: list[Event]) -> None:
         self.changes += [f"{'-' * event.deleted}{event.value.key.rpartition('/')[2]}" for event in events]
 
 

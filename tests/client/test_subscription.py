@@ -8,8 +8,8 @@ from typing import Any
 from orchestrator.apimachinery.encoded import encode
 from orchestrator.client.cache import Change, MutableCache
 from orchestrator.client.kinds import PODS
-from orchestrator.client.subscription import KeysUnless, OwnerKeys, Subscriptions
-from orchestrator.client.view import Parts, View
+from orchestrator.client.subscription import KeysUnlessIdle, OwnerKeys, Subscriptions
+from orchestrator.client.view import PartDecoder, View
 
 
 class Box:
@@ -40,7 +40,7 @@ class Owners:
 def view(name: str, owner: tuple[str, str] | None = None) -> View:
     references = [{"kind": owner[0], "name": owner[1], "uid": owner[1], "controller": True}] if owner else []
     metadata = {"name": name, "namespace": "default", "ownerReferences": references}
-    return View(encode({"kind": "Pod", "metadata": metadata}, 1), Parts())
+    return View(encode({"kind": "Pod", "metadata": metadata}, 1), PartDecoder())
 
 
 def subscribed(*owners: Owners) -> Subscriptions:
@@ -54,7 +54,7 @@ def test_a_created_or_deleted_object_notifies_only_the_controller_of_its_owner()
     sets, jobs = Owners("ReplicaSet"), Owners("Job")
     subscriptions = subscribed(sets, jobs)
     one, other = view("a", ("ReplicaSet", "web")), view("b", ("Job", "once"))
-    subscriptions.note([Change(None, one, 2), Change(None, other, 3), Change(one, None, 4)])
+    subscriptions.record_changes([Change(None, one, 2), Change(None, other, 3), Change(one, None, 4)])
     subscriptions.flush()
     assert (sets.box.told, jobs.box.told) == (["web"], ["once"])
     assert [*sets.others, *jobs.others] == []
@@ -63,8 +63,8 @@ def test_a_created_or_deleted_object_notifies_only_the_controller_of_its_owner()
 def test_a_change_of_owner_or_an_orphan_notifies_all_controllers() -> None:
     sets, jobs = Owners("ReplicaSet"), Owners("Job")
     subscriptions = subscribed(sets, jobs)
-    subscriptions.note([Change(view("a", ("ReplicaSet", "web")), view("a", ("Job", "once")), 2)])
-    subscriptions.note([Change(None, view("b"), 3)])
+    subscriptions.record_changes([Change(view("a", ("ReplicaSet", "web")), view("a", ("Job", "once")), 2)])
+    subscriptions.record_changes([Change(None, view("b"), 3)])
     subscriptions.flush()
     assert sets.box.told == ["once", "web"] == jobs.box.told
     assert len(sets.others) == len(jobs.others) == 2
@@ -76,11 +76,11 @@ def test_a_change_of_what_a_controller_does_not_read_notifies_it_of_nothing() ->
     keys = OwnerKeys("Job", lambda view: view.name, lambda old, new: ["other"], lambda view: view.labels)
     subscriptions.add(box, keys)  # type: ignore[arg-type]
     old, new = view("a", ("Job", "once")), view("a", ("Job", "once"))
-    subscriptions.note([Change(old, new, 2)])
+    subscriptions.record_changes([Change(old, new, 2)])
     subscriptions.flush()
     assert box.told == []
-    subscriptions.note([Change(None, new, 3)])
-    subscriptions.note([Change(old, view("a"), 4)])
+    subscriptions.record_changes([Change(None, new, 3)])
+    subscriptions.record_changes([Change(old, view("a"), 4)])
     subscriptions.flush()
     assert box.told == ["a", "other"]
 
@@ -99,12 +99,12 @@ def test_an_idle_subscriber_is_called_once_per_frame() -> None:
 
     box = Box("budgets")
     subscriptions = Subscriptions(MutableCache(PODS))
-    subscriptions.add(box, KeysUnless(is_idle, keys))  # type: ignore[arg-type]
+    subscriptions.add(box, KeysUnlessIdle(is_idle, keys))  # type: ignore[arg-type]
     asked.clear()
     frame = [Change(None, view("a"), 2), Change(None, view("b"), 3)]
-    subscriptions.note(frame)
+    subscriptions.record_changes(frame)
     assert asked == ["idle"]
     idle = False
-    subscriptions.note(frame)
+    subscriptions.record_changes(frame)
     subscriptions.flush()
     assert (asked, box.told) == (["idle", "idle", "keys", "keys"], ["a", "b"])

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from orchestrator.apimachinery.encoded import Encoded, decode_part, encode, encode_part
+from orchestrator.apimachinery.encoded import EncodedObject, decode_part, encode, encode_part
 from orchestrator.client.cache import MutableCache
-from orchestrator.client.kinds import PODS, kind_for, kind_of
+from orchestrator.client.kinds import PODS, find_kind, parse_kind
 from orchestrator.client.requests import update_status
-from orchestrator.client.splice import extend, whole
-from orchestrator.client.view import Parts, View
+from orchestrator.client.splice import extend_map, join_object_parts
+from orchestrator.client.view import PartDecoder, View
 
 
-def pod(name: str, revision: int, *, owner: str = "", node: str = "", app: str = "web") -> Encoded:
+def pod(name: str, revision: int, *, owner: str = "", node: str = "", app: str = "web") -> EncodedObject:
     metadata: dict[str, object] = {"name": name, "namespace": "default", "uid": f"uid-{name}", "labels": {"app": app}}
     if owner:
         metadata["ownerReferences"] = [{"kind": "ReplicaSet", "name": "rs", "uid": owner, "controller": True}]
@@ -20,7 +20,7 @@ def pod(name: str, revision: int, *, owner: str = "", node: str = "", app: str =
 
 def test_a_spliced_body_is_the_object() -> None:
     encoded = pod("a", 7)
-    assert decode_part(whole(encoded.rest, encoded.metadata)) == {
+    assert decode_part(join_object_parts(encoded.rest, encoded.metadata)) == {
         **encoded.decode(),
         "metadata": decode_part(encoded.metadata),
     }
@@ -29,13 +29,13 @@ def test_a_spliced_body_is_the_object() -> None:
 def test_encoded_maps_of_any_size_can_be_extended() -> None:
     for size in (0, 14, 15, 16, 70_000):
         part = encode_part({str(number): number for number in range(size)})
-        extended = decode_part(extend(part, encode_part("more") + encode_part(1)))  # type: ignore[arg-type]
+        extended = decode_part(extend_map(part, encode_part("more") + encode_part(1)))  # type: ignore[arg-type]
         assert len(extended) == size + 1
         assert extended["more"] == 1
 
 
 def test_a_status_update_has_the_revision_and_the_new_status() -> None:
-    view = View(pod("a", 7), Parts())
+    view = View(pod("a", 7), PartDecoder())
     body = decode_part(update_status(PODS, view, {"phase": "Running"}).body)
     assert body["metadata"]["resourceVersion"] == "7"
     assert body["status"] == {"phase": "Running"}
@@ -43,33 +43,33 @@ def test_a_status_update_has_the_revision_and_the_new_status() -> None:
 
 
 def test_equal_specs_are_decoded_once() -> None:
-    parts = Parts()
+    parts = PartDecoder()
     one, two = View(pod("a", 1), parts), View(pod("b", 2), parts)
     assert one.spec is two.spec
     assert len(parts) == 1
 
 
-def node(name: str, revision: int) -> Encoded:
+def node(name: str, revision: int) -> EncodedObject:
     labels = {"kubernetes.io/hostname": name, "pool": "of-all-nodes"}
     metadata = {"name": name, "uid": f"uid-{name}", "labels": labels, "annotations": {"note": "the same"}}
     return encode({"apiVersion": "v1", "kind": "Node", "metadata": metadata}, revision)
 
 
-def lease(name: str, revision: int) -> Encoded:
+def lease(name: str, revision: int) -> EncodedObject:
     owner = {"apiVersion": "v1", "kind": "Node", "name": name, "uid": f"uid-{name}"}
     metadata = {"name": name, "namespace": "kube-node-lease", "uid": f"uid-lease-{name}", "ownerReferences": [owner]}
     return encode({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata}, revision)
 
 
 def test_nodes_share_equal_metadata() -> None:
-    one, two = View(node("a", 1), Parts()), View(node("b", 2), Parts())
+    one, two = View(node("a", 1), PartDecoder()), View(node("b", 2), PartDecoder())
     assert one.annotations is two.annotations
     assert one.labels["pool"] is two.labels["pool"]
     assert one.labels["kubernetes.io/hostname"] is one.name
 
 
 def test_the_owner_reference_of_a_lease_shares_the_strings_of_its_node() -> None:
-    held, view = View(node("a", 1), Parts()), View(lease("a", 2), Parts())
+    held, view = View(node("a", 1), PartDecoder()), View(lease("a", 2), PartDecoder())
     [owner] = view.meta.ownerReferences
     assert owner.uid is held.uid
     assert owner.name is held.name
@@ -89,9 +89,9 @@ def test_the_next_revision_shares_the_key_of_the_previous_one() -> None:
 
 
 def test_the_cache_of_decoded_parts_is_bounded() -> None:
-    parts = Parts(capacity=2)
+    parts = PartDecoder(capacity=2)
     for number in range(5):
-        parts.decoded(encode_part({"n": number}))
+        parts.decode(encode_part({"n": number}))
     assert len(parts) == 2
 
 
@@ -136,7 +136,7 @@ def test_a_lower_revision_of_the_server_replaces_all_objects() -> None:
 
 
 def test_kinds_are_found_by_their_names() -> None:
-    assert kind_of("pods") is PODS
-    custom = kind_of("certificates.example.com/v1beta1")
+    assert parse_kind("pods") is PODS
+    custom = parse_kind("certificates.example.com/v1beta1")
     assert (custom.group, custom.version, custom.resource) == ("example.com", "v1beta1", "certificates")
-    assert kind_for("apps/v1", "Deployment").resource == "deployments"  # type: ignore[union-attr]
+    assert find_kind("apps/v1", "Deployment").resource == "deployments"  # type: ignore[union-attr]

@@ -7,7 +7,13 @@ import argparse
 import sys
 from pathlib import Path
 
-from orchestrator.testing.swarm.exploring import Tally, explore, missing, prepare, print_scenario
+from orchestrator.testing.swarm.exploring import (
+    SeedTally,
+    explore_seeds,
+    list_unseen_faults,
+    prepare_process,
+    print_scenario,
+)
 from orchestrator.testing.swarm.simulation import simulate
 from tests.cluster.summary import Summary
 
@@ -27,23 +33,23 @@ def main() -> int:
             print_scenario(seed)
     if options.summary:
         return _prove(options.seeds, options.jobs, options.summary)
-    return explore(options.first, options.seeds, Tally(), replay=REPLAY, jobs=options.jobs)
+    return explore_seeds(options.first, options.seeds, SeedTally(), replay=REPLAY, jobs=options.jobs)
 
 
 def _prove(seeds: int, jobs: int, path: Path) -> int:
     """Repeat the seeds that failed last time, then simulate the seeds below ``seeds`` that are not recorded yet."""
     summary = Summary(path)
     first = summary.next_seed
-    prepare()
+    prepare_process()
     print(f"{first} seeds are on record")
     for failed in list(summary.record.failed):
         passed = summary.again(simulate(failed.seed))
         print(f"seed {failed.seed}, which failed on {failed.commit}, {'passes' if passed else 'fails again'}")
     try:
-        explore(first, max(seeds - first, 0), summary.tally, replay=REPLAY, jobs=jobs, each=summary.noted)
+        explore_seeds(first, max(seeds - first, 0), summary.tally, replay=REPLAY, jobs=jobs, on_result=summary.noted)
     finally:
         summary.save()
-    return 1 if summary.record.failed or missing(summary.tally) else 0
+    return 1 if summary.record.failed or list_unseen_faults(summary.tally) else 0
 
 
 if __name__ == "__main__":

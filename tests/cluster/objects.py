@@ -8,7 +8,7 @@ from typing import Any
 from actors import Node
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.embedding import Cluster
-from orchestrator.embedding.faulty import FAULTS
+from orchestrator.embedding.faulty import FAULT_ACTOR_PATH
 
 
 def deployment(name: str = "web", replicas: int = 20, image: str = "nginx:1", **container: Any) -> Object:
@@ -67,7 +67,7 @@ async def check_rollout(cluster: Cluster, name: str, replicas: int, image: str) 
 
 def components(cluster: Cluster) -> list[str]:
     """The paths of all actors except the one that injects faults, parents before their children."""
-    return [node.path for node in walk(cluster.system.tree()) if node.path not in ("", FAULTS)]
+    return [node.path for node in walk(cluster.system.tree()) if node.path not in ("", FAULT_ACTOR_PATH)]
 
 
 def walk(node: Node) -> Iterator[Node]:

@@ -14,8 +14,8 @@ from pathlib import Path
 
 import msgspec
 
-from orchestrator.testing.swarm.exploring import Tally
-from orchestrator.testing.swarm.simulation import Result
+from orchestrator.testing.swarm.exploring import SeedTally
+from orchestrator.testing.swarm.simulation import SeedResult
 
 ROOT = Path(__file__).parent.parent.parent
 SAVE_SECONDS = 20.0
@@ -61,7 +61,7 @@ class Summary:
         self._saved = time.monotonic()
         self.record = msgspec.json.decode(path.read_bytes(), type=Record) if path.exists() else Record()
         self._sitting = Sitting(self._commit, self.record.seeds)
-        self.tally = Tally()
+        self.tally = SeedTally()
         self.tally.seeds = self.record.seeds
         self.tally.faults.update(self.record.faults)
         self.tally.witnessed.update(self.record.witnessed)
@@ -70,7 +70,7 @@ class Summary:
     def next_seed(self) -> int:
         return self.tally.seeds
 
-    def again(self, life: Result) -> bool:
+    def again(self, life: SeedResult) -> bool:
         """Record the new result of a seed that had failed. Returns whether it passes now."""
         if life.violations:
             return False
@@ -79,7 +79,7 @@ class Summary:
         self.record.mended.append(Mended(life.seed, before.commit, self._commit))
         return True
 
-    def noted(self, life: Result) -> bool:
+    def noted(self, life: SeedResult) -> bool:
         """Record the result of the next seed, which ``tally`` has counted already. Returns True, because a failure does
         not end the run."""
         if life.violations:

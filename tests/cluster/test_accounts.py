@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 
 from actors import Actor, Header, Message, System
-from actors.codec import body_of
+from actors.codec import contiguous_body
 from actors.message import find_type
-from orchestrator.apiserver.writes.commit import GUARD
+from orchestrator.apiserver.writes.commit import SERVICE_RANGES_KEY
 from orchestrator.client.protocol import ApiRequest, BatchRequest, Target
 from orchestrator.embedding import Cluster
 from orchestrator.store.protocol import Batch, Change, Txn
@@ -88,8 +88,8 @@ async def test_each_revision_was_proposed_by_the_api_server_and_each_proposal_wa
     requests = [message for _, message in decoded(cluster.system, recording, API)]
     resources = Counter((target.group, target.resource) for message in requests for target in asked(message))
     asked_for = [change.key for _, change in proposals if b"bootstrap" not in change.cause]
-    made = Counter(about(key) for key in asked_for if key != GUARD)
-    assert asked_for.count(GUARD) <= made["", "services"], "an address is taken by who writes a Service"
+    made = Counter(about(key) for key in asked_for if key != SERVICE_RANGES_KEY)
+    assert asked_for.count(SERVICE_RANGES_KEY) <= made["", "services"], "an address is taken by who writes a Service"
     for resource, count in made.items():
         assert count <= resources[resource], f"{count} writes of {resource}, {resources[resource]} were asked for"
 
@@ -109,7 +109,7 @@ async def test_all_mail_is_messagepack_of_a_known_type() -> None:
     for seen in recording.frames:
         assert all(isinstance(part, bytes) for part in seen.frame)
         message = cluster.system.codec.decode(seen.frame)
-        assert cluster.system.codec.encode(message) == body_of(seen.frame)
+        assert cluster.system.codec.encode(message) == contiguous_body(seen.frame)
 
 
 async def test_no_component_holds_another_component() -> None:

@@ -4,22 +4,22 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.composition.identities import MASTERS
+from orchestrator.composition.identities import ADMIN_IDENTITY
 from orchestrator.embedding import Cluster
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
-from orchestrator.store.history import Record
+from orchestrator.store.history import ChangeRecord
 from tests.cluster.objects import deployment, rolled_out, service
 from tests.cluster.witness import chain, records, why
 
 pytestmark = pytest.mark.slow
 
-ADMIN = MASTERS.user
+ADMIN = ADMIN_IDENTITY.user
 REPLICAS = 3
 READY_SECONDS = 3.0
 """Late enough that the kubelet reports readiness in a separate status write."""
 
 
-async def _story() -> list[Record]:
+async def _story() -> list[ChangeRecord]:
     async with Cluster(nodes=3, seed=1) as cluster:
         await cluster.settle()
         cluster.behave(Rule(Behaviour(ready_after_seconds=READY_SECONDS)))
@@ -31,7 +31,7 @@ async def _story() -> list[Record]:
         return await records(cluster)
 
 
-def _of(found: list[Record], prefix: str) -> list[Record]:
+def _of(found: list[ChangeRecord], prefix: str) -> list[ChangeRecord]:
     return [record for record in found if record.value.key.startswith(prefix)]
 
 

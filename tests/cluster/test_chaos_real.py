@@ -15,7 +15,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import PODS
-from orchestrator.embedding.faulty import FAULTS
+from orchestrator.embedding.faulty import FAULT_ACTOR_PATH
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.testing.swarm.observers import is_ready
 
@@ -72,7 +72,7 @@ async def rolled_out_under_fire(seed: int) -> tuple[int, int]:
 async def kill_all_the_time(cluster: Cluster, choice: random.Random, killed: list[str]) -> None:
     while True:
         await asyncio.sleep(KILL_SECONDS)
-        path = choice.choice([path for path in cluster.system.cells if path not in ("", FAULTS)])
+        path = choice.choice([path for path in cluster.system.cells if path not in ("", FAULT_ACTOR_PATH)])
         if await cluster.kill(path):
             killed.append(path)
 

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from orchestrator import Cluster
-from orchestrator.api.devices.allocation import FINALIZER, device_id, results
+from orchestrator.api.devices.allocation import FINALIZER, allocation_results, device_id
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import DEVICETAINTRULES, EVENTS, PODS, RESOURCECLAIMS
@@ -71,7 +71,9 @@ async def remove(c: Cluster, what: str) -> None:
 
 
 async def taken(c: Cluster) -> list[tuple[str, str, str]]:
-    return [device_id(result) for each in await claims(c) for result in results(each["status"].get("allocation"))]
+    return [
+        device_id(result) for each in await claims(c) for result in allocation_results(each["status"].get("allocation"))
+    ]
 
 
 async def test_a_pod_gets_a_claim_from_its_template_and_the_next_pod_gets_its_device(c: Cluster) -> None:
@@ -184,7 +186,9 @@ async def test_no_device_is_given_twice_in_a_burst(c: Cluster, trouble: str) -> 
     await c.advance(seconds=60)
     placed = await running(c)
     allocated = [each["status"] for each in await claims(c) if each["status"]]
-    assert {each["reservedFor"][0]["name"]: results(each["allocation"])[0]["pool"] for each in allocated} == placed
+    assert {
+        each["reservedFor"][0]["name"]: allocation_results(each["allocation"])[0]["pool"] for each in allocated
+    } == placed
     assert len(placed) == len(set(await taken(c))) == 15
 
 

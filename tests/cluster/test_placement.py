@@ -14,7 +14,7 @@ import pytest
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import DEPLOYMENTS
-from orchestrator.composition.placement import CONTROLLER_PARTS, PARTS, parse
+from orchestrator.composition.placement import CONTROLLER_PARTS, PARTS, parse_placement
 from orchestrator.daemon.config import ClusterConfig, document, settings
 from orchestrator.daemon.errors import ConfigError
 from orchestrator.embedding import Cluster
@@ -160,11 +160,11 @@ async def begun(cluster: Cluster, image: str) -> bool:
 
 
 def test_what_can_be_placed_is_said() -> None:
-    assert parse("scheduler=a, deployment-controller=b") == {"scheduler": "a", "deployment-controller": "b"}
-    assert parse("all=w,dns=x") == {**dict.fromkeys(PARTS, "w"), "dns": "x"}
+    assert parse_placement("scheduler=a, deployment-controller=b") == {"scheduler": "a", "deployment-controller": "b"}
+    assert parse_placement("all=w,dns=x") == {**dict.fromkeys(PARTS, "w"), "dns": "x"}
     for wrong in ("store=w", "scheduler", "scheduler=", "scheduler=podium", "scheduler=a/b"):
         with pytest.raises(ConfigError, match="place: expected"):
-            parse(wrong)
+            parse_placement(wrong)
     with pytest.raises(ConfigError, match="found 'apiserver'"):
         ClusterConfig(place={"apiserver": "w"})
 

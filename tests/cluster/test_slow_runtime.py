@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from orchestrator.testing.swarm.scenario import draw
+from orchestrator.testing.swarm.scenario import draw_scenario
 from orchestrator.testing.swarm.simulation import GuardedLoop, run_scenario
 
 SLOW_SEED = 16
@@ -23,12 +23,12 @@ def simulate_and_list_task_names(seed):
 
     with asyncio.Runner(loop_factory=lambda: GuardedLoop(seed)) as runner:
         runner.get_loop().set_task_factory(create_task)
-        assert runner.run(run_scenario(draw(seed))).violations == []
+        assert runner.run(run_scenario(draw_scenario(seed))).violations == []
     return [task.get_name() for task in tasks]
 
 
 def test_a_good_share_of_seeds_has_slow_runtimes():
-    assert 30 <= sum(draw(seed).latency_seconds > 0 for seed in range(100)) <= 50
+    assert 30 <= sum(draw_scenario(seed).latency_seconds > 0 for seed in range(100)) <= 50
 
 
 @pytest.mark.slow

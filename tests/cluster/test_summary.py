@@ -6,19 +6,19 @@ from pathlib import Path
 
 import msgspec
 
-from orchestrator.testing.swarm.simulation import Result
+from orchestrator.testing.swarm.simulation import SeedResult
 from tests.cluster.summary import Mended, Record, Sitting, Summary
 
 
-def live(summary: Summary, *lives: Result) -> None:
+def live(summary: Summary, *lives: SeedResult) -> None:
     for life in lives:
         summary.tally.add(life)
         summary.noted(life)
     summary.save()
 
 
-def life(seed: int, *violations: str) -> Result:
-    return Result(seed, list(violations), {"Kill": 2}, {"changes": 10})
+def life(seed: int, *violations: str) -> SeedResult:
+    return SeedResult(seed, list(violations), {"Kill": 2}, {"changes": 10})
 
 
 def read(path: Path) -> Record:

@@ -9,7 +9,7 @@ import sys
 import structlog
 
 from orchestrator.testing.record import Recording
-from orchestrator.testing.swarm.scenario import draw
+from orchestrator.testing.swarm.scenario import draw_scenario
 from orchestrator.testing.swarm.simulation import GuardedLoop, run_scenario
 
 
@@ -18,7 +18,7 @@ def main() -> int:
     seed, recording = int(sys.argv[1]), Recording()
     loop = GuardedLoop(seed)
     with asyncio.Runner(loop_factory=lambda: loop) as runner:
-        life = runner.run(run_scenario(draw(seed), tap=recording.note))
+        life = runner.run(run_scenario(draw_scenario(seed), tap=recording.note))
     print(len(life.violations), recording.count, recording.digest())
     return 0
 

@@ -6,8 +6,8 @@ import msgspec
 
 from orchestrator.embedding import Cluster
 from orchestrator.store.commands import decode_command
-from orchestrator.store.history import Record
-from orchestrator.store.machine import Machine
+from orchestrator.store.history import ChangeRecord
+from orchestrator.store.machine import StateMachine
 
 
 class Why(msgspec.Struct, frozen=True, array_like=True):
@@ -18,22 +18,22 @@ class Why(msgspec.Struct, frozen=True, array_like=True):
     revision: int
 
 
-async def records(cluster: Cluster) -> list[Record]:
+async def records(cluster: Cluster) -> list[ChangeRecord]:
     """All revisions in order, from the entries of the log in memory."""
     assert cluster.memory is not None, "the cluster keeps its log in memory"
     recovered = await cluster.memory.open()
-    machine = Machine()
+    machine = StateMachine()
     for entry in recovered.entries:
         if entry.payload:
             machine.apply(decode_command(entry.payload))
-    return machine.history.after(0)
+    return machine.history.records_after(0)
 
 
-def why(record: Record) -> Why:
+def why(record: ChangeRecord) -> Why:
     return msgspec.msgpack.decode(record.cause, type=Why)
 
 
-def chain(found: dict[int, Record], revision: int) -> list[tuple[str, Why]]:
+def chain(found: dict[int, ChangeRecord], revision: int) -> list[tuple[str, Why]]:
     """(key, cause) for this revision, the one that caused it and so on, back to the first."""
     steps = []
     while revision:

@@ -14,17 +14,17 @@ from orchestrator.daemon.ports import free_port
 def test_a_node_without_a_usable_address_has_no_port() -> None:
     ports = KubeletPorts()
     ports.prepare({"a": "192.0.2.1", "b": "127.0.0.1"})
-    assert list(ports.numbers) == ["b"]
+    assert list(ports.ports_by_node) == ["b"]
     ports.release()
 
 
 def test_each_node_has_the_usual_port_or_a_free_one(monkeypatch: pytest.MonkeyPatch) -> None:
     usual = free_port()
-    monkeypatch.setattr(kubelet_ports, "USUAL", usual)
+    monkeypatch.setattr(kubelet_ports, "STANDARD_PORT", usual)
     ports = KubeletPorts()
     ports.prepare({"a": "127.0.0.1", "b": "127.0.0.1", "c": "127.0.0.2"})
     try:
-        numbers = ports.numbers
+        numbers = ports.ports_by_node
         assert (numbers["a"], numbers["c"]) == (usual, usual)
         assert numbers["b"] != usual
         socket.create_connection(("127.0.0.1", numbers["b"]), 1).close()

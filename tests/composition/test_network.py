@@ -9,12 +9,12 @@ from typing import Any
 
 import pytest
 
-from orchestrator.composition.network import Network, advertised
+from orchestrator.composition.network import ClusterNetwork, get_advertise_address
 from orchestrator.composition.node_addresses import POOL, NodeAddresses
-from orchestrator.composition.second_family import node_range
+from orchestrator.composition.second_family import get_node_ipv6_range
 from orchestrator.daemon import machine
 from orchestrator.daemon.config import ClusterConfig
-from orchestrator.proxy.addresses import PROTOCOL, replace_routes
+from orchestrator.proxy.addresses import ROUTE_PROTOCOL, replace_routes
 
 
 class Route(dict[str, Any]):
@@ -40,52 +40,52 @@ class Netlink:
         self.routes.remove(route) if verb == "del" else self.routes.append(route)
 
 
-def network(folder: Path, **settings: Any) -> Network:
-    made = Network(ClusterConfig(data_dir=folder, runtime="docker", kernel=True, **settings))
-    made.assume(True, "10.112.16.0/20")
+def network(folder: Path, **settings: Any) -> ClusterNetwork:
+    made = ClusterNetwork(ClusterConfig(data_dir=folder, runtime="docker", kernel=True, **settings))
+    made.adopt_settings(True, "10.112.16.0/20")
     return made
 
 
 def test_each_node_of_a_machine_has_an_address(tmp_path: Path) -> None:
     made = network(tmp_path, nodes=2)
-    assert [made.node_address(f"node-{number}") for number in (1, 2)] == ["10.112.16.1", "10.112.16.2"]
+    assert [made.get_node_address(f"node-{number}") for number in (1, 2)] == ["10.112.16.1", "10.112.16.2"]
 
 
 def test_nodes_of_a_member_are_counted_from_its_own_first(tmp_path: Path) -> None:
     made = network(tmp_path, nodes=2, member=3, members={3: "tcp://127.0.0.1:7003"})
-    assert made.node_address("node-3-2") == "10.112.16.2"
+    assert made.get_node_address("node-3-2") == "10.112.16.2"
 
 
 def test_without_a_network_all_nodes_have_the_loopback_address(tmp_path: Path) -> None:
-    made = Network(ClusterConfig(data_dir=tmp_path, runtime="docker", nodes=2))
-    assert made.node_address("node-2") == "127.0.0.1"
+    made = ClusterNetwork(ClusterConfig(data_dir=tmp_path, runtime="docker", nodes=2))
+    assert made.get_node_address("node-2") == "127.0.0.1"
 
 
 def test_a_data_directory_finds_its_network_again() -> None:
     kernel = Netlink()
-    first = NodeAddresses("/one")._prepare(kernel)
+    first = NodeAddresses("/one")._add_local_route(kernel)
     assert first.subnet_of(POOL)
-    assert NodeAddresses("/one")._prepare(kernel) == first
+    assert NodeAddresses("/one")._add_local_route(kernel) == first
     assert len(kernel.routes) == 1
 
 
 def test_a_network_in_use_is_not_taken_and_not_released() -> None:
     kernel = Netlink()
-    free = NodeAddresses("/one")._prepare(Netlink())
+    free = NodeAddresses("/one")._add_local_route(Netlink())
     kernel.routes.append(Route(dst=str(free[0]), dst_len=24, proto=2))
-    taken = NodeAddresses("/one")._prepare(kernel)
+    taken = NodeAddresses("/one")._add_local_route(kernel)
     assert not taken.overlaps(ipaddress.IPv4Network(f"{free[0]}/24"))
-    NodeAddresses("/two")._prepare(kernel)
-    NodeAddresses("/one")._release(kernel)
+    NodeAddresses("/two")._add_local_route(kernel)
+    NodeAddresses("/one")._remove_local_route(kernel)
     assert [route["proto"] for route in kernel.routes] == [2, 192]
 
 
 def test_a_cluster_that_stops_leaves_the_range_to_the_others() -> None:
     kernel = Netlink()
     for number in (1, 2, 1):
-        replace_routes(kernel, PROTOCOL, number, "10.96.0.0/12")
+        replace_routes(kernel, ROUTE_PROTOCOL, number, "10.96.0.0/12")
     assert len(kernel.routes) == 2
-    replace_routes(kernel, PROTOCOL, 1)
+    replace_routes(kernel, ROUTE_PROTOCOL, 1)
     assert [route["priority"] for route in kernel.routes] == [2]
 
 
@@ -95,10 +95,10 @@ def test_a_cluster_that_stops_leaves_the_range_to_the_others() -> None:
 def test_node_ports_answer_where_the_api_server_does(
     host: str, address: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(machine, "address", lambda: "192.0.2.9")
+    monkeypatch.setattr(machine, "external_address", lambda: "192.0.2.9")
     made = network(tmp_path, listen=(host, 6443))
-    assert advertised(ClusterConfig(listen=(host, 6443))) == address
-    assert set(made.outside_addresses()) == {"127.0.0.1", address, "10.112.16.1"}
+    assert get_advertise_address(ClusterConfig(listen=(host, 6443))) == address
+    assert set(made.list_external_addresses()) == {"127.0.0.1", address, "10.112.16.1"}
 
 
 @pytest.mark.parametrize(("host", "others"), [("192.0.2.7", []), ("0.0.0.0", ["2001:db8::9"])])
@@ -106,10 +106,10 @@ def test_node_ports_answer_by_ipv6_too(
     host: str, others: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(machine, "ipv6_address", lambda: "2001:db8::9")
-    assert network(tmp_path, listen=(host, 6443)).outside_ipv6() == ()
+    assert network(tmp_path, listen=(host, 6443)).list_external_ipv6() == ()
     made = network(tmp_path, listen=(host, 6443), service_cidr="10.96.0.0/12,fd00:10:96::/112")
     made.node_ipv6_network = ipaddress.IPv6Network("fd00::/64")
-    assert made.outside_ipv6() == ("::1", *others, "fd00::1")
+    assert made.list_external_ipv6() == ("::1", *others, "fd00::1")
 
 
 class Loopback(Netlink):
@@ -128,9 +128,9 @@ class Loopback(Netlink):
 
 def test_a_node_gets_an_ipv6_address_that_programs_can_listen_at(tmp_path: Path) -> None:
     both = ClusterConfig(data_dir=tmp_path, service_cidr="10.96.0.0/12,fd00:10:96::/112")
-    own, kernel = node_range(both), Loopback("::1", "fd00::7")
+    own, kernel = get_node_ipv6_range(both), Loopback("::1", "fd00::7")
     assert own is not None
     nodes = NodeAddresses(str(tmp_path))
     for wanted in ([str(own[1]), str(own[2])], [str(own[1])], []):
-        nodes._put_ipv6(kernel, wanted)
+        nodes._sync_ipv6_addresses(kernel, wanted)
         assert kernel.held == {"::1", "fd00::7", *wanted}, "those of others stay"

@@ -11,8 +11,8 @@ from threading import Barrier
 import pytest
 from cryptography.x509 import DNSName, IPAddress, SubjectAlternativeName, load_pem_x509_certificate
 
-from orchestrator.composition.membership import system_name
-from orchestrator.composition.pki import prepare, prepare_member
+from orchestrator.composition.membership import format_system_name
+from orchestrator.composition.pki import ensure_member_certificate, load_or_create_pki
 from orchestrator.daemon.config import ClusterConfig
 
 MEMBERS = 8
@@ -36,7 +36,7 @@ def test_members_that_start_together_share_one_certificate_authority(tmp_path: P
 
     def start(member: int) -> None:
         at_once.wait()
-        prepare_member(tmp_path / "authority", tmp_path / f"{member}", member, time.time())
+        ensure_member_certificate(tmp_path / "authority", tmp_path / f"{member}", member, time.time())
 
     with ThreadPoolExecutor(MEMBERS) as threads:
         list(threads.map(start, range(1, MEMBERS + 1)))
@@ -44,19 +44,19 @@ def test_members_that_start_together_share_one_certificate_authority(tmp_path: P
     issuer = load_pem_x509_certificate(authority)
     for member in range(1, MEMBERS + 1):
         assert (tmp_path / f"{member}" / "ca.crt").read_bytes() == authority
-        own = (tmp_path / f"{member}" / f"{system_name(member)}.crt").read_bytes()
+        own = (tmp_path / f"{member}" / f"{format_system_name(member)}.crt").read_bytes()
         load_pem_x509_certificate(own).verify_directly_issued_by(issuer)
 
 
 def test_only_the_owner_can_read_a_key(tmp_path: Path) -> None:
-    prepare_member(tmp_path, tmp_path, 1, time.time())
+    ensure_member_certificate(tmp_path, tmp_path, 1, time.time())
     assert [path.stat().st_mode & 0o777 for path in sorted(tmp_path.glob("*.key"))] == [0o600, 0o600]
     assert not list(tmp_path.glob("*.part"))
 
 
 def test_a_server_on_all_addresses_has_every_name_of_the_machine(tmp_path: Path) -> None:
     config = ClusterConfig(data_dir=tmp_path, listen=("0.0.0.0", 6443), tls_names=("podium.example.com", "192.0.2.9"))
-    prepare(config, "https://127.0.0.1:6443", time.time())
+    load_or_create_pki(config, "https://127.0.0.1:6443", time.time())
     (path,) = (tmp_path / "pki").glob("serving-*.crt")
     names = (
         load_pem_x509_certificate(path.read_bytes()).extensions.get_extension_for_class(SubjectAlternativeName).value

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from orchestrator.composition.rules import RULES, Late
+from orchestrator.composition.rules import RULES_DIRECTORY, LazyRulesWriter
 
 
 class Recorded:
@@ -17,16 +17,16 @@ class Recorded:
 
 async def test_it_is_created_with_the_first_rule(tmp_path: Path) -> None:
     made: list[Recorded] = []
-    late = Late(tmp_path, lambda: made.append(Recorded()) or made[0])
-    await late.put([])
+    late = LazyRulesWriter(tmp_path, lambda: made.append(Recorded()) or made[0])
+    await late.install_rules([])
     assert made == []
     for wanted in (["rule"], []):
-        await late.put(wanted)
+        await late.install_rules(wanted)
     assert made[0].every == [["rule"], []]
 
 
 async def test_it_is_created_for_what_a_killed_daemon_has_left(tmp_path: Path) -> None:
-    (tmp_path / RULES).mkdir()
+    (tmp_path / RULES_DIRECTORY).mkdir()
     recorded = Recorded()
-    await Late(tmp_path, lambda: recorded).put([])
+    await LazyRulesWriter(tmp_path, lambda: recorded).install_rules([])
     assert recorded.every == [[]]

@@ -7,8 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.composition.network import Network
-from orchestrator.composition.second_family import check_machine, forward_ipv6, node_range, pod_range
+from orchestrator.composition.network import ClusterNetwork
+from orchestrator.composition.second_family import (
+    check_dual_stack_support,
+    enable_ipv6_forwarding,
+    get_node_ipv6_range,
+    get_pod_ipv6_range,
+)
 from orchestrator.daemon.config import ClusterConfig
 from orchestrator.daemon.errors import ConfigError
 
@@ -20,31 +25,33 @@ def config(folder: Path, **settings: str) -> ClusterConfig:
 
 
 def test_each_cluster_has_ranges_of_its_own(tmp_path: Path) -> None:
-    ranges = [find(config(tmp_path / name)) for name in ("a", "b") for find in (pod_range, node_range)]
+    ranges = [
+        find(config(tmp_path / name)) for name in ("a", "b") for find in (get_pod_ipv6_range, get_node_ipv6_range)
+    ]
     assert len(set(ranges)) == 4
     assert all(one is not None and one.subnet_of(IPv6Network("fd00::/8")) and one.prefixlen == 64 for one in ranges)
     named = config(tmp_path, pod_cidr="10.244.0.0/16,fd00:10:244::/64")
-    assert pod_range(named) == IPv6Network("fd00:10:244::/64")
-    assert pod_range(config(tmp_path, service_cidr="10.96.0.0/12")) is None
+    assert get_pod_ipv6_range(named) == IPv6Network("fd00:10:244::/64")
+    assert get_pod_ipv6_range(config(tmp_path, service_cidr="10.96.0.0/12")) is None
 
 
 def test_what_the_machine_cannot_do_is_refused_at_the_start(tmp_path: Path) -> None:
     setting = tmp_path / "disable_ipv6"
     setting.write_text("0\n")
-    check_machine(config(tmp_path), routed=True, disabled=setting)
+    check_dual_stack_support(config(tmp_path), routed=True, disabled=setting)
     with pytest.raises(ConfigError, match="two IP families need a daemon that runs as root"):
-        check_machine(config(tmp_path), routed=False, disabled=setting)
+        check_dual_stack_support(config(tmp_path), routed=False, disabled=setting)
     small = config(tmp_path, pod_cidr="10.244.0.0/16,fd00:10:244::/120")
     with pytest.raises(ConfigError, match="podCIDR: expected an IPv6 network with at least as many addresses"):
-        check_machine(small, routed=True, disabled=setting)
+        check_dual_stack_support(small, routed=True, disabled=setting)
     setting.write_text("1\n")
     with pytest.raises(ConfigError, match="IPv6 is disabled on this machine"):
-        check_machine(config(tmp_path), routed=True, disabled=setting)
+        check_dual_stack_support(config(tmp_path), routed=True, disabled=setting)
     with pytest.raises(ConfigError, match="two IP families need a daemon that runs as root"):
-        Network(config(tmp_path))
+        ClusterNetwork(config(tmp_path))
     one = ClusterConfig(data_dir=tmp_path, runtime="docker", listen=("::1", 6443))
     with pytest.raises(ConfigError, match="pods reach the API by IPv4"):
-        Network(one)
+        ClusterNetwork(one)
 
 
 def test_a_machine_that_forwards_still_listens_to_its_router_but_to_no_pod(tmp_path: Path) -> None:
@@ -62,6 +69,6 @@ def test_a_machine_that_forwards_still_listens_to_its_router_but_to_no_pod(tmp_p
         (tmp_path / interface).mkdir()
         (tmp_path / interface / "accept_ra").write_text(accept)
     (tmp_path / "all/forwarding").write_text("0")
-    forward_ipv6(tmp_path)
+    enable_ipv6_forwarding(tmp_path)
     assert (tmp_path / "all/forwarding").read_text() == "1"
     assert {one: (tmp_path / one / "accept_ra").read_text() for one in before} == {**before, "eth0": "2"}

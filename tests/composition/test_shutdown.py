@@ -16,8 +16,8 @@ PERIOD = {"nodes": {"node-1": {"shutdownGracePeriod": "30s"}}}
 
 @pytest.mark.parametrize(("pid", "expected"), [(os.getpid(), True), (1, False)], ids=["own", "earlier"])
 async def test_an_order_counts_once_and_only_for_its_daemon(tmp_path: Path, pid: int, expected: bool) -> None:
-    shutdown_order.give(tmp_path, pid)
-    assert [await shutdown.is_shutdown(ClusterConfig(tmp_path)) for _ in range(2)] == [expected, False]
+    shutdown_order.request_shutdown(tmp_path, pid)
+    assert [await shutdown.is_machine_shutting_down(ClusterConfig(tmp_path)) for _ in range(2)] == [expected, False]
 
 
 @pytest.mark.slow
@@ -33,4 +33,4 @@ async def test_systemd_is_believed_by_nodes_with_a_grace_period(
     (tmp_path / "systemctl").chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setattr(shutdown, "SYSTEMD", tmp_path)
-    assert await shutdown.is_shutdown(ClusterConfig(tmp_path, kubelet=settings)) is expected
+    assert await shutdown.is_machine_shutting_down(ClusterConfig(tmp_path, kubelet=settings)) is expected

@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator
 import pytest
 
 from actors import LoopClock
-from orchestrator.composition.stopping import SIGNAL_SECONDS, Stopping, remove_pods
+from orchestrator.composition.stopping import SIGNAL_SECONDS, PodStopOptions, remove_pods
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, Notify, SandboxConfig
@@ -50,17 +50,17 @@ async def run(runtime: SlowRuntime, count: int, image: str = "web") -> None:
         await runtime.start_container(await runtime.create_container(f"uid-{number}", config))
 
 
-async def remove(runtime: SlowRuntime, stopping: Stopping | None = None) -> float:
+async def remove(runtime: SlowRuntime, stopping: PodStopOptions | None = None) -> float:
     """The seconds that it takes."""
     began = asyncio.get_running_loop().time()
-    await remove_pods(runtime, stopping or Stopping())
+    await remove_pods(runtime, stopping or PodStopOptions())
     return asyncio.get_running_loop().time() - began
 
 
 async def test_pods_are_removed_side_by_side(runtime: SlowRuntime) -> None:
     await run(runtime, PODS)
     said: list[str] = []
-    assert await remove(runtime, Stopping(say=said.append)) < 10
+    assert await remove(runtime, PodStopOptions(report_progress=said.append)) < 10
     assert await runtime.pods() == []
     assert said[0] == "49 of 50 pods are still to be removed"
 
@@ -82,5 +82,5 @@ async def test_containers_that_no_kubelet_stopped_are_killed(
     runtime: SlowRuntime, seconds: float, expected: float
 ) -> None:
     await run(runtime, 1, "stubborn")
-    assert await remove(runtime, Stopping(seconds)) == pytest.approx(expected, abs=0.2)
+    assert await remove(runtime, PodStopOptions(seconds)) == pytest.approx(expected, abs=0.2)
     assert await runtime.pods() == []

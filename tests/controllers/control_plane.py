@@ -9,7 +9,7 @@ from typing import Any
 
 from actors import child
 from orchestrator.apiserver.certs import key_pem, new_key
-from orchestrator.apiserver.tokens import Tokens
+from orchestrator.apiserver.tokens import TokenSigner
 from orchestrator.controllers.registry import CONTROLLERS
 from tests.apiserver.harness import ApiServerHarness
 
@@ -21,7 +21,7 @@ class ControlPlaneHarness(ApiServerHarness):
 @asynccontextmanager
 async def start_control_plane(*names: str, tokens: bool = True, **options: Any) -> AsyncIterator[ControlPlaneHarness]:
     """Run the ``CONTROLLERS`` with these names. ``options`` are passed to the constructors that take them."""
-    signer = Tokens(key_pem(new_key()), "https://issuer") if tokens else None
+    signer = TokenSigner(key_pem(new_key()), "https://issuer") if tokens else None
     async with ControlPlaneHarness.start(tokens=signer) as harness:
         informers = harness.create_informers()
         for entry in CONTROLLERS:

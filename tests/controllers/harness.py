@@ -12,7 +12,7 @@ from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.informer import Informer
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import PODS
-from orchestrator.client.recorder import Recorder
+from orchestrator.client.recorder import EventRecorder
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.store.protocol import Changes
 from tests.harness import FakeApiHarness
@@ -22,7 +22,7 @@ class ControllerHarness(FakeApiHarness):
     """``actors`` has every controller instance that was created, including those of restarts."""
 
     informers: Informers
-    recorder: Recorder
+    recorder: EventRecorder
     actors: list[Controller]
 
     @classmethod

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orchestrator.api.apiregistration import local_service
+from orchestrator.api.apiregistration import build_local_api_service
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import APISERVICES, CUSTOMRESOURCEDEFINITIONS
 from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
@@ -68,13 +68,13 @@ async def test_one_that_a_user_made_stays() -> None:
 
 async def test_the_entry_for_metrics_of_an_earlier_release_is_deleted() -> None:
     async with start_control_plane(*CONTROLLERS) as s:
-        await s.client.create(APISERVICES, local_service("metrics.k8s.io", "v1beta1"))
+        await s.client.create(APISERVICES, build_local_api_service("metrics.k8s.io", "v1beta1"))
         await s.settle()
         assert METRICS not in await services(s)
 
 
 async def test_that_of_a_metrics_server_stays_until_it_is_uninstalled_and_does_not_come_back() -> None:
-    applied_over_the_old_entry = local_service("metrics.k8s.io", "v1beta1")
+    applied_over_the_old_entry = build_local_api_service("metrics.k8s.io", "v1beta1")
     applied_over_the_old_entry["spec"]["service"] = {"name": "metrics-server", "namespace": "kube-system"}
     async with start_control_plane(*CONTROLLERS) as s:
         await s.client.create(APISERVICES, applied_over_the_old_entry)

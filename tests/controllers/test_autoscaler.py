@@ -9,21 +9,31 @@ from typing import Any
 import pytest
 
 from actors import System, child
-from orchestrator.api.usage import Amount, Measured, Usage
+from orchestrator.api.usage import Measurement, ResourceAmount, Usage
 from orchestrator.apimachinery.encoded import Object, encode
-from orchestrator.apimachinery.selectors import parse_labels
+from orchestrator.apimachinery.selectors import parse_label_selector
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.apiserver.special.scale import scale_of
 from orchestrator.client.cache import MutableCache
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import DEPLOYMENTS, HORIZONTALPODAUTOSCALERS, PODS, SERVICEACCOUNTS
-from orchestrator.client.view import Parts, View
+from orchestrator.client.view import PartDecoder, View
 from orchestrator.controllers.machinery.outcome import Outcome
 from orchestrator.controllers.registry import CONTROLLERS
-from orchestrator.controllers.workloads.autoscaler import STEADY_ROUND, Autoscalers, plan
-from orchestrator.controllers.workloads.autoscaler_metrics import MetricError, Tolerances, propose
-from orchestrator.controllers.workloads.autoscaler_pace import History, Moment, limited, stabilized
-from orchestrator.controllers.workloads.autoscaler_target import PodsByLabel, Target, target_of, target_of_view
+from orchestrator.controllers.workloads.autoscaler import STEADY_CHECK_KEY, Autoscalers, plan_scale
+from orchestrator.controllers.workloads.autoscaler_metrics import MetricError, Tolerances, propose_for_resource_metric
+from orchestrator.controllers.workloads.autoscaler_pace import (
+    ScalingHistory,
+    TimedReplicas,
+    apply_scaling_limits,
+    stabilize_recommendation,
+)
+from orchestrator.controllers.workloads.autoscaler_target import (
+    PodsByLabel,
+    ScaleTarget,
+    parse_scale,
+    read_workload_scale,
+)
 from tests.apiserver.harness import ApiServerHarness
 from tests.controllers.harness import deployment
 
@@ -51,16 +61,16 @@ def pod(name: str, *, request: str = "100m", ready: bool = True, phase: str = "R
         "spec": {"containers": [{"name": "c", "resources": {"requests": {"cpu": request, "memory": "100Mi"}}}]},
         "status": {"phase": phase, "startTime": rfc3339(NOW - age), "conditions": [condition]},
     }
-    return View(encode(obj, 1), Parts())
+    return View(encode(obj, 1), PartDecoder())
 
 
-def uses(milli: int, memory: int = 0, *, at: float = NOW) -> Measured:
-    return Measured(at, 15.0, {"c": Amount(milli * MILLI, memory)})
+def uses(milli: int, memory: int = 0, *, at: float = NOW) -> Measurement:
+    return Measurement(at, 15.0, {"c": ResourceAmount(milli * MILLI, memory)})
 
 
 def proposed(metric: Object, pods: list[View], figures: list[int | None], current: int | None = None) -> int:
     measured = {view.key: uses(figure) for view, figure in zip(pods, figures, strict=True) if figure is not None}
-    return propose(metric, current or len(pods), pods, measured, Tolerances(), NOW).replicas
+    return propose_for_resource_metric(metric, current or len(pods), pods, measured, Tolerances(), NOW).replicas
 
 
 def three(**more: Any) -> list[View]:
@@ -84,7 +94,9 @@ def test_an_average_value_is_a_target_for_each_pod() -> None:
 def test_memory_is_compared_in_bytes() -> None:
     target = {"type": "Utilization", "averageUtilization": 50}
     metric = {"type": "Resource", "resource": {"name": "memory", "target": target}}
-    found = propose(metric, 1, [pod("p")], {"default/p": uses(0, 100 * 1024 * 1024)}, Tolerances(), NOW)
+    found = propose_for_resource_metric(
+        metric, 1, [pod("p")], {"default/p": uses(0, 100 * 1024 * 1024)}, Tolerances(), NOW
+    )
     assert found.replicas == 2
     assert found.status["resource"]["current"] == {"averageUtilization": 100, "averageValue": "100Mi"}
 
@@ -92,8 +104,8 @@ def test_memory_is_compared_in_bytes() -> None:
 def test_a_container_metric_uses_only_that_container() -> None:
     target = {"type": "Utilization", "averageUtilization": 50}
     metric = {"type": "ContainerResource", "containerResource": {"name": "cpu", "container": "c", "target": target}}
-    measured = Measured(NOW, 15.0, {"c": Amount(100 * MILLI, 0), "sidecar": Amount(900 * MILLI, 0)})
-    assert propose(metric, 1, [pod("p")], {"default/p": measured}, Tolerances(), NOW).replicas == 2
+    measured = Measurement(NOW, 15.0, {"c": ResourceAmount(100 * MILLI, 0), "sidecar": ResourceAmount(900 * MILLI, 0)})
+    assert propose_for_resource_metric(metric, 1, [pod("p")], {"default/p": measured}, Tolerances(), NOW).replicas == 2
 
 
 def test_a_pod_without_metrics_counts_as_idle_when_scaling_up() -> None:
@@ -131,7 +143,7 @@ def test_utilization_needs_a_request() -> None:
             },
             1,
         ),
-        Parts(),
+        PartDecoder(),
     )
     with pytest.raises(MetricError, match="missing request for cpu in container c of Pod p"):
         proposed(HALF, [bare], [10])
@@ -147,14 +159,14 @@ SPEC: Object = {"minReplicas": 1, "maxReplicas": 20, "metrics": [HALF]}
 
 
 def test_scaling_down_stops_at_the_highest_recommendation_of_five_minutes() -> None:
-    recommendations = [Moment(NOW - 400, 10), Moment(NOW - 200, 6)]
-    found = stabilized(SPEC, 10, 2, recommendations, NOW)
+    recommendations = [TimedReplicas(NOW - 400, 10), TimedReplicas(NOW - 200, 6)]
+    found = stabilize_recommendation(SPEC, 10, 2, recommendations, NOW)
     assert (found.replicas, found.reason) == (6, "ScaleDownStabilized")
 
 
 def test_scaling_up_waits_for_its_stabilization_window() -> None:
     spec = {**SPEC, "behavior": {"scaleUp": {"stabilizationWindowSeconds": 60}}}
-    found = stabilized(spec, 3, 8, [Moment(NOW - 30, 4)], NOW)
+    found = stabilize_recommendation(spec, 3, 8, [TimedReplicas(NOW - 30, 4)], NOW)
     assert (found.replicas, found.reason) == (4, "ScaleUpStabilized")
 
 
@@ -169,39 +181,39 @@ def test_scaling_up_waits_for_its_stabilization_window() -> None:
     ],
 )
 def test_a_change_stays_within_bounds_and_policies(current: int, wanted: int, replicas: int, reason: str) -> None:
-    found = limited(SPEC, current, wanted, [], NOW)
+    found = apply_scaling_limits(SPEC, current, wanted, [], NOW)
     assert (found.replicas, found.reason) == (replicas, reason)
 
 
 def test_earlier_changes_in_the_period_count_against_the_policy() -> None:
     rules = {"scaleUp": {"policies": [{"type": "Pods", "value": 4, "periodSeconds": 60}], "selectPolicy": "Max"}}
     spec = {**SPEC, "behavior": rules}
-    assert limited(spec, 5, 20, [Moment(NOW - 30, 3)], NOW).replicas == 6
-    assert limited(spec, 5, 20, [Moment(NOW - 90, 3)], NOW).replicas == 9
+    assert apply_scaling_limits(spec, 5, 20, [TimedReplicas(NOW - 30, 3)], NOW).replicas == 6
+    assert apply_scaling_limits(spec, 5, 20, [TimedReplicas(NOW - 90, 3)], NOW).replicas == 9
 
 
 def test_a_disabled_policy_prevents_scaling() -> None:
     spec = {**SPEC, "behavior": {"scaleDown": {"selectPolicy": "Disabled"}}}
-    assert limited(spec, 5, 1, [], NOW).replicas == 5
+    assert apply_scaling_limits(spec, 5, 1, [], NOW).replicas == 5
 
 
 def test_an_unreadable_metric_prevents_scaling_down() -> None:
     spec = {**SPEC, "metrics": [HALF, {"type": "External", "external": {}}]}
     measured = {view.key: uses(1) for view in three()}
-    found = plan(spec, Target(3, 3, "app=web"), three(), measured, History(), NOW)
+    found = plan_scale(spec, ScaleTarget(3, 3, "app=web"), three(), measured, ScalingHistory(), NOW)
     assert found.replicas is None
     assert found.conditions[1][:3] == ("ScalingActive", False, "FailedGetExternalMetric")
     measured = {view.key: uses(100) for view in three()}
-    assert plan(spec, Target(3, 3, "app=web"), three(), measured, History(), NOW).replicas == 6
+    assert plan_scale(spec, ScaleTarget(3, 3, "app=web"), three(), measured, ScalingHistory(), NOW).replicas == 6
 
 
 def test_a_repeated_recommendation_stays_in_every_window() -> None:
-    history = History([Moment(NOW - 400, 10)])
+    history = ScalingHistory([TimedReplicas(NOW - 400, 10)])
     for ago in (300, 200, 100):
-        history.record(NOW - ago, 6)
-    history.record(NOW, 2)
+        history.record_recommendation(NOW - ago, 6)
+    history.record_recommendation(NOW, 2)
     assert [(NOW - held.at, held.replicas) for held in history.recommendations] == [(400, 10), (100, 6), (0, 2)]
-    history.forget(NOW + 3550)
+    history.drop_expired(NOW + 3550)
     assert [held.replicas for held in history.recommendations] == [2]
 
 
@@ -213,7 +225,7 @@ def test_pods_by_label_selects_what_the_selector_matches() -> None:
         cache.put(encode({"apiVersion": "v1", "kind": "Pod", **obj}, number + 1))
         cache.revision = number + 1
         for text in ("app=b", "app=b,tier=x", "app in (a,b)", "app", "!app", "app!=b", "app=none"):
-            selector = parse_labels(text)
+            selector = parse_label_selector(text)
             assert list(index.select(selector, "default")) == cache.select(selector, "default"), text
 
 
@@ -232,17 +244,17 @@ def test_a_target_is_the_same_from_the_cache_and_from_its_scale(selector: Object
         "spec": {"replicas": 3} | ({"selector": selector} if selector is not None else {}),
         "status": {"replicas": 2},
     }
-    view = View(encode(workload, 7), Parts())
-    assert target_of_view(view) == target_of(scale_of(workload))
+    view = View(encode(workload, 7), PartDecoder())
+    assert read_workload_scale(view) == parse_scale(scale_of(workload))
 
 
 def test_a_target_of_zero_replicas_is_left_alone() -> None:
-    found = plan(SPEC, Target(0, 0, "app=web"), [], {}, History(), NOW)
+    found = plan_scale(SPEC, ScaleTarget(0, 0, "app=web"), [], {}, ScalingHistory(), NOW)
     assert (found.replicas, found.conditions[1][2]) == (None, "ScalingDisabled")
 
 
 def test_a_scale_out_of_bounds_is_corrected_without_metrics() -> None:
-    assert plan(SPEC, Target(30, 30, "app=web"), [], {}, History(), NOW).replicas == 20
+    assert plan_scale(SPEC, ScaleTarget(30, 30, "app=web"), [], {}, ScalingHistory(), NOW).replicas == 20
 
 
 class Load:
@@ -380,10 +392,10 @@ async def test_autoscalers_at_rest_are_compared_together_and_not_evaluated() -> 
         await system.clock.sleep(1200.0)
         worked.clear()
         await system.clock.sleep(600.0)
-        assert worked == [STEADY_ROUND] * 40
+        assert worked == [STEADY_CHECK_KEY] * 40
         load.milli = 4
         await system.clock.sleep(15.0)
-        assert set(worked) == {STEADY_ROUND, "default/web", "default/full"}
+        assert set(worked) == {STEADY_CHECK_KEY, "default/web", "default/full"}
 
 
 async def test_a_missing_target_is_reported() -> None:

@@ -12,11 +12,11 @@ from orchestrator.apimachinery.errors import service_unavailable
 from orchestrator.client.kinds import DEPLOYMENTS, HORIZONTALPODAUTOSCALERS
 from orchestrator.client.protocol import Target as Place
 from orchestrator.client.view import View
-from orchestrator.controllers.workloads.autoscaler import plan
-from orchestrator.controllers.workloads.autoscaler_metrics import MetricError, Proposal, Tolerances
-from orchestrator.controllers.workloads.autoscaler_pace import History
-from orchestrator.controllers.workloads.autoscaler_sources import propose, read
-from orchestrator.controllers.workloads.autoscaler_target import Target
+from orchestrator.controllers.workloads.autoscaler import plan_scale
+from orchestrator.controllers.workloads.autoscaler_metrics import MetricError, ReplicaProposal, Tolerances
+from orchestrator.controllers.workloads.autoscaler_pace import ScalingHistory
+from orchestrator.controllers.workloads.autoscaler_sources import propose_for_aggregated_metric, read_aggregated_metrics
+from orchestrator.controllers.workloads.autoscaler_target import ScaleTarget
 from tests.controllers.test_autoscaler import HALF, NOW, pod, replicas, start_autoscaler, three
 
 
@@ -50,12 +50,12 @@ class Adapter:
         return {"items": [{"describedObject": {"name": name}, "value": value} for name, value in self.values.items()]}
 
 
-async def proposed(metric: Object, adapter: Adapter, target: Target, pods: list[View]) -> Proposal:
-    readings = await read({"metrics": [metric]}, "default", "app=web", adapter)
-    return propose(metric, target, pods, readings[0], Tolerances(), NOW)
+async def proposed(metric: Object, adapter: Adapter, target: ScaleTarget, pods: list[View]) -> ReplicaProposal:
+    readings = await read_aggregated_metrics({"metrics": [metric]}, "default", "app=web", adapter)
+    return propose_for_aggregated_metric(metric, target, pods, readings[0], Tolerances(), NOW)
 
 
-THREE = Target(3, 3, "app=web")
+THREE = ScaleTarget(3, 3, "app=web")
 
 
 async def test_an_external_value_is_shared_by_the_ready_pods() -> None:
@@ -115,12 +115,12 @@ SPEC: Object = {"minReplicas": 0, "maxReplicas": 20, "metrics": [external({"type
 
 
 async def test_only_a_target_that_an_autoscaler_emptied_is_scaled_up_from_zero() -> None:
-    readings = await read(SPEC, "default", "app=web", Adapter(a="25"))
-    none = Target(0, 0, "app=web")
-    assert plan(SPEC, none, [], {}, History(), NOW, readings, idle=True).replicas == 3
-    assert plan(SPEC, none, [], {}, History(), NOW, readings).replicas is None
+    readings = await read_aggregated_metrics(SPEC, "default", "app=web", Adapter(a="25"))
+    none = ScaleTarget(0, 0, "app=web")
+    assert plan_scale(SPEC, none, [], {}, ScalingHistory(), NOW, readings, idle=True).replicas == 3
+    assert plan_scale(SPEC, none, [], {}, ScalingHistory(), NOW, readings).replicas is None
     raised = {**SPEC, "minReplicas": 5}
-    assert plan(raised, none, [], {}, History(), NOW, readings, idle=True).replicas == 5
+    assert plan_scale(raised, none, [], {}, ScalingHistory(), NOW, readings, idle=True).replicas == 5
 
 
 async def test_a_deployment_follows_its_queue_to_zero_and_back() -> None:

@@ -7,8 +7,8 @@ from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.kinds import JOBS, PODDISRUPTIONBUDGETS, PODS, REPLICASETS, RESOURCEQUOTAS
 from orchestrator.controllers.accounts.resource_quota import ResourceQuotas
 from orchestrator.controllers.jobs.ttl_after_finished import FinishedJobs
-from orchestrator.controllers.workloads.disruption import Disruption
-from orchestrator.controllers.workloads.replicaset import ReplicaSets
+from orchestrator.controllers.workloads.disruption import DisruptionController
+from orchestrator.controllers.workloads.replicaset import ReplicaSetController
 from tests.controllers.harness import ControllerHarness, bare_pod, replicaset
 
 
@@ -22,7 +22,7 @@ def budget(**spec: object) -> Object:
 
 
 async def replicas(s: ControllerHarness, count: int) -> None:
-    await s.start_controller(ReplicaSets)
+    await s.start_controller(ReplicaSetController)
     await s.client.create(REPLICASETS, replicaset(replicas=count))
     await s.settle()
     await s.make_ready()
@@ -36,7 +36,7 @@ async def status(s: ControllerHarness) -> Object:
 
 async def test_a_budget_allows_evictions_down_to_min_available() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(Disruption)
+        await s.start_controller(DisruptionController)
         await replicas(s, 3)
         await s.client.create(PODDISRUPTIONBUDGETS, budget(minAvailable=2))
         await s.settle()
@@ -47,7 +47,7 @@ async def test_a_budget_allows_evictions_down_to_min_available() -> None:
 
 async def test_a_percentage_refers_to_the_size_of_the_workloads() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(Disruption)
+        await s.start_controller(DisruptionController)
         await replicas(s, 4)
         await s.client.create(PODDISRUPTIONBUDGETS, budget(maxUnavailable="50%"))
         await s.settle()
@@ -57,7 +57,7 @@ async def test_a_percentage_refers_to_the_size_of_the_workloads() -> None:
 
 async def test_a_percentage_of_pods_without_a_workload_fails() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(Disruption)
+        await s.start_controller(DisruptionController)
         await s.client.create(PODS, bare_pod("alone", {"app": "web"}))
         await s.client.create(PODDISRUPTIONBUDGETS, budget(maxUnavailable=1))
         await s.settle()
@@ -68,7 +68,7 @@ async def test_a_percentage_of_pods_without_a_workload_fails() -> None:
 
 async def test_an_evicted_pod_counts_as_unhealthy_for_two_minutes() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(Disruption)
+        await s.start_controller(DisruptionController)
         await replicas(s, 3)
         await s.client.create(PODDISRUPTIONBUDGETS, budget(minAvailable=2))
         await s.settle()

@@ -14,8 +14,8 @@ from cryptography.x509.oid import NameOID
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.apiserver.certs import Pair, make_ca, new_key
-from orchestrator.apiserver.signing import kubelet_of, sign_spec
+from orchestrator.apiserver.certs import CertKeyPair, make_ca, new_key
+from orchestrator.apiserver.signing import requested_kubelet_user, sign_spec
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import CERTIFICATESIGNINGREQUESTS, Kind
 from orchestrator.client.protocol import Identity
@@ -33,7 +33,7 @@ CLUSTER_BINDINGS = Kind(
 )
 
 
-def authority() -> Pair:
+def authority() -> CertKeyPair:
     return make_ca(datetime.datetime.fromtimestamp(0, datetime.UTC) + datetime.timedelta(days=365 * 56))
 
 
@@ -194,7 +194,7 @@ async def test_a_request_is_read_before_it_is_stored() -> None:
 async def test_requests_of_kubelets_are_approved_by_permission(user: str, granted: str, approved: bool) -> None:
     wanted = request("system:node:n", "system:nodes", signerName=KUBELET, usages=KUBELET_USAGES)
     async with start_control_plane(
-        "certificate-signing", sign=partial(sign_spec, authority()), kubelet_of=kubelet_of
+        "certificate-signing", sign=partial(sign_spec, authority()), kubelet_of=requested_kubelet_user
     ) as s:
         group = "certificates.k8s.io"
         rules = [{"apiGroups": [group], "resources": ["certificatesigningrequests"], "verbs": ["create"]}]
@@ -214,7 +214,7 @@ async def test_requests_of_kubelets_are_approved_by_permission(user: str, grante
 
 async def test_a_request_of_a_user_is_not_approved() -> None:
     async with start_control_plane(
-        "certificate-signing", sign=partial(sign_spec, authority()), kubelet_of=kubelet_of
+        "certificate-signing", sign=partial(sign_spec, authority()), kubelet_of=requested_kubelet_user
     ) as s:
         await s.client.create(CERTIFICATESIGNINGREQUESTS, request())
         await s.settle()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import encode
 from orchestrator.apiserver.http.jsoncache import to_json
-from orchestrator.controllers.workloads.controller_revisions import history
+from orchestrator.controllers.workloads.controller_revisions import plan_history
 from tests.controllers.views import view
 
 
@@ -12,7 +12,7 @@ def test_the_data_is_written_as_by_go() -> None:
     container = {"name": "c", "image": "x", "args": ["a && b > c"]}
     template = {"spec": {"containers": [container]}, "metadata": {"labels": {"b": "2", "a": "1"}}}
     owner = view({"metadata": {"name": "web", "namespace": "default", "uid": "u"}, "spec": {"template": template}})
-    made = history(owner, [], {"kind": "DaemonSet"}, 0).create
+    made = plan_history(owner, [], {"kind": "DaemonSet"}, 0).create
     assert made is not None
     spec = rb'{"containers":[{"args":["a \u0026\u0026 b \u003e c"],"image":"x","name":"c"}]}'
     labels = b'{"labels":{"a":"1","b":"2"}}'

@@ -11,7 +11,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time, rfc3339
 from orchestrator.client.kinds import CRONJOBS, EVENTS, JOBS
 from orchestrator.controllers.jobs.cronjob import CronJobs
-from orchestrator.controllers.jobs.schedule import Schedule, ScheduleError
+from orchestrator.controllers.jobs.schedule import CronSchedule, ScheduleError
 from tests.controllers.harness import ControllerHarness, template
 
 
@@ -53,11 +53,11 @@ def at(text: str) -> float:
     ],
 )
 def test_a_schedule_gives_its_next_time(schedule: str, zone: str, after: str, expected: str) -> None:
-    assert Schedule(schedule, zone).after(at(after)) == at(expected)
+    assert CronSchedule(schedule, zone).find_next_time(at(after)) == at(expected)
 
 
 def test_the_latest_time_is_found_without_counting_all_missed_ones() -> None:
-    latest, count = Schedule("* * * * *").latest(at("2025-01-01T00:00:00"), at("2026-01-01T00:00:30"))
+    latest, count = CronSchedule("* * * * *").find_latest_time(at("2025-01-01T00:00:00"), at("2026-01-01T00:00:30"))
     assert latest == at("2026-01-01T00:00:00")
     assert count == 101
 
@@ -65,7 +65,7 @@ def test_the_latest_time_is_found_without_counting_all_missed_ones() -> None:
 @pytest.mark.parametrize(("schedule", "zone"), [("nonsense", ""), ("* * * * *", "Nowhere/Land"), ("@every soon", "")])
 def test_an_invalid_schedule_is_refused(schedule: str, zone: str) -> None:
     with pytest.raises(ScheduleError):
-        Schedule(schedule, zone)
+        CronSchedule(schedule, zone)
 
 
 @pytest.mark.slow

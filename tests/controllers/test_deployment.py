@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import DEPLOYMENTS, PODS, REPLICASETS
-from orchestrator.controllers.workloads.deployment import Deployments, request_of
-from orchestrator.controllers.workloads.deployment_plan import Change
-from orchestrator.controllers.workloads.replicaset import ReplicaSets
+from orchestrator.controllers.workloads.deployment import Deployments, build_change_patch
+from orchestrator.controllers.workloads.deployment_plan import ReplicaSetChange
+from orchestrator.controllers.workloads.replicaset import ReplicaSetController
 from tests.controllers.harness import ControllerHarness, deployment, replicaset
 
 REVISION = "deployment.kubernetes.io/revision"
 
 
 async def begin(s: ControllerHarness, obj: Object) -> None:
-    await s.start_controller(ReplicaSets)
+    await s.start_controller(ReplicaSetController)
     await s.start_controller(Deployments)
     await s.client.create(DEPLOYMENTS, obj)
     await converge(s)
@@ -71,7 +71,7 @@ async def test_a_rolling_update_stays_within_surge_and_unavailable() -> None:
 async def test_a_late_write_does_not_apply_to_a_newer_spec() -> None:
     """The patch requires the generation that was read; otherwise it would revert the scaling in between."""
     async with ControllerHarness.start() as s:
-        await s.start_controller(ReplicaSets)
+        await s.start_controller(ReplicaSetController)
         await s.client.create(REPLICASETS, replicaset(replicas=4))
         cache = await s.informers.synced(REPLICASETS)
         await s.settle()
@@ -79,9 +79,9 @@ async def test_a_late_write_does_not_apply_to_a_newer_spec() -> None:
         await converge(s)
         counted = cache.list()[0]
         assert counted.revision > seen.revision
-        (held,) = await s.client.batch([request_of(Change(seen, {"a/b": "c"}, {"replicas": 3}))])
+        (held,) = await s.client.batch([build_change_patch(ReplicaSetChange(seen, {"a/b": "c"}, {"replicas": 3}))])
         assert held.code == 200
-        (late,) = await s.client.batch([request_of(Change(counted, {}, {"replicas": 4}))])
+        (late,) = await s.client.batch([build_change_patch(ReplicaSetChange(counted, {}, {"replicas": 4}))])
         assert late.code == 422
         (rs,) = await s.objects(REPLICASETS)
         assert rs["spec"]["replicas"] == 3
@@ -166,7 +166,7 @@ async def test_scaling_during_a_rollout_is_proportional() -> None:
 
 async def test_a_hash_collision_is_counted_and_leads_to_another_name() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(ReplicaSets)
+        await s.start_controller(ReplicaSetController)
         await s.start_controller(Deployments)
         paused = deployment(replicas=1, paused=True)
         await s.client.create(DEPLOYMENTS, paused)

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from orchestrator import Cluster, run_controllers
-from orchestrator.client.kubeconfig import load
+from orchestrator.client.kubeconfig import load_kubeconfig
 
 FOLDER = Path(__file__).parents[2] / "examples" / "controllers"
 
@@ -99,7 +99,8 @@ async def test_the_same_controller_runs_with_a_kubeconfig_and_a_lease(tmp_path: 
         path = tmp_path / "kubeconfig"
         path.write_text(cluster.kubeconfig())
         running = asyncio.create_task(
-            run_controllers(module.Certificates, access=load(path), lease="default/examples"), name="controllers"
+            run_controllers(module.Certificates, access=load_kubeconfig(path), lease="default/examples"),
+            name="controllers",
         )
         try:
             await cluster.apply(CERTIFICATE)

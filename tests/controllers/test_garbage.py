@@ -5,7 +5,7 @@ from __future__ import annotations
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import CONFIGMAPS, EVENTS, PERSISTENTVOLUMES, PODS, REPLICASETS, SECRETS, Kind
 from orchestrator.controllers.machinery.garbage import GarbageCollector
-from orchestrator.controllers.workloads.replicaset import ReplicaSets
+from orchestrator.controllers.workloads.replicaset import ReplicaSetController
 from orchestrator.store.protocol import Refusal
 from tests.controllers.harness import ControllerHarness, replicaset
 
@@ -34,7 +34,7 @@ async def names(s: ControllerHarness, kind: Kind = CONFIGMAPS) -> list[str]:
 async def test_dependents_are_deleted_after_their_owner() -> None:
     async with ControllerHarness.start() as s:
         await s.start_controller(GarbageCollector)
-        await s.start_controller(ReplicaSets)
+        await s.start_controller(ReplicaSetController)
         await s.client.create(REPLICASETS, replicaset(replicas=100))
         await s.settle()
         assert len(await s.objects(PODS)) == 100

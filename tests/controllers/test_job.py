@@ -56,7 +56,7 @@ def indexes(pods: list[Object]) -> list[int]:
 
 @pytest.mark.parametrize("text", ["", "0", "0,1", "1,3-5,7", "0-99"])
 def test_indexes_are_formatted_and_parsed(text: str) -> None:
-    assert job_indexes.text(job_indexes.parse(text)) == text
+    assert job_indexes.format_indexes(job_indexes.parse_indexes(text)) == text
 
 
 async def test_a_job_runs_as_many_pods_as_its_parallelism_until_all_succeeded() -> None:

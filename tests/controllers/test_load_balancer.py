@@ -2,7 +2,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.apimachinery.addresses import pool_of
+from orchestrator.apimachinery.addresses import parse_address_pool
 from orchestrator.client.kinds import SERVICES
 from tests.controllers.control_plane import start_control_plane
 
@@ -36,7 +36,7 @@ async def test_the_address_goes_with_the_type() -> None:
 
 
 async def test_load_balancers_share_a_pool_and_wait_while_it_is_empty() -> None:
-    async with start_control_plane("load-balancer", pool=pool_of("192.0.2.9-192.0.2.10")) as s:
+    async with start_control_plane("load-balancer", pool=parse_address_pool("192.0.2.9-192.0.2.10")) as s:
 
         async def given() -> dict[str, list[str]]:
             found = (await s.client.list(SERVICES, "default")).objects()
@@ -57,7 +57,7 @@ async def test_load_balancers_share_a_pool_and_wait_while_it_is_empty() -> None:
 
 
 async def test_a_load_balancer_gets_the_address_that_it_asks_for() -> None:
-    async with start_control_plane("load-balancer", pool=pool_of("192.0.2.0/28")) as s:
+    async with start_control_plane("load-balancer", pool=parse_address_pool("192.0.2.0/28")) as s:
         await s.client.create(SERVICES, service("any", type="LoadBalancer"))
         await s.settle()
         await s.client.create(SERVICES, service("web", type="LoadBalancer", loadBalancerIP="192.0.2.7"))

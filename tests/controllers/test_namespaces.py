@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from orchestrator.client.kinds import CONFIGMAPS, EVENTS, NAMESPACES, PODS, SECRETS, SERVICEACCOUNTS
-from orchestrator.controllers.accounts.namespace import Namespaces, Remaining, status
+from orchestrator.controllers.accounts.namespace import Namespaces, RemainingContent, build_terminating_status
 from orchestrator.controllers.accounts.root_ca import RootCertificates
 from orchestrator.controllers.accounts.serviceaccount import ServiceAccounts
 from tests.controllers.harness import ControllerHarness, bare_pod
@@ -91,7 +91,7 @@ async def test_the_events_of_a_deleted_namespace_are_deleted() -> None:
 
 
 def test_the_conditions_report_remaining_content() -> None:
-    made = status(view(namespace("team")), Remaining({"pods": 2}, {}, []), 0.0)
+    made = build_terminating_status(view(namespace("team")), RemainingContent({"pods": 2}, {}, []), 0.0)
     by_type = {held["type"]: held for held in made["conditions"]}
     assert by_type["NamespaceContentRemaining"]["reason"] == "SomeResourcesRemain"
     assert "pods. has 2 resource instances" in by_type["NamespaceContentRemaining"]["message"]

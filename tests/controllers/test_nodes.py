@@ -10,9 +10,9 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.kinds import LEASES, NODES, PODS
 from orchestrator.controllers.nodes.lifecycle import NodeLifecycle
-from orchestrator.controllers.nodes.pod_gc import PodCollector, surplus
+from orchestrator.controllers.nodes.pod_gc import PodCollector, select_surplus_pods
 from orchestrator.controllers.nodes.taint_eviction import TaintEviction
-from orchestrator.controllers.nodes.taints import tolerated_seconds
+from orchestrator.controllers.nodes.taints import compute_toleration_seconds
 from tests.controllers.harness import ControllerHarness, bare_pod, ready_status
 from tests.controllers.views import view
 
@@ -165,10 +165,10 @@ def test_the_shortest_of_several_tolerations_applies() -> None:
         {"key": NOT_READY, "operator": "Exists", "tolerationSeconds": 300},
         {"key": UNREACHABLE, "operator": "Exists", "tolerationSeconds": 30},
     ]
-    assert tolerated_seconds(tolerations, [(NOT_READY, "", ""), (UNREACHABLE, "", "")]) == 30
-    assert tolerated_seconds(tolerations, [(NOT_READY, "", "")]) == 300
-    assert tolerated_seconds(tolerations, [("other", "", "")]) == 0
-    assert tolerated_seconds([{"operator": "Exists"}], [("other", "", "")]) is None
+    assert compute_toleration_seconds(tolerations, [(NOT_READY, "", ""), (UNREACHABLE, "", "")]) == 30
+    assert compute_toleration_seconds(tolerations, [(NOT_READY, "", "")]) == 300
+    assert compute_toleration_seconds(tolerations, [("other", "", "")]) == 0
+    assert compute_toleration_seconds([{"operator": "Exists"}], [("other", "", "")]) is None
 
 
 async def test_pods_of_a_removed_node_are_deleted_after_the_quarantine() -> None:
@@ -185,4 +185,4 @@ async def test_pods_of_a_removed_node_are_deleted_after_the_quarantine() -> None
 
 def test_only_the_oldest_finished_pods_are_surplus() -> None:
     pods = [view({"metadata": {"name": f"p{n}", "creationTimestamp": rfc3339(100 + n)}, "spec": {}}) for n in (3, 1, 2)]
-    assert [held.name for held in surplus(pods, kept=1)] == ["p1", "p2"]
+    assert [held.name for held in select_surplus_pods(pods, limit=1)] == ["p1", "p2"]

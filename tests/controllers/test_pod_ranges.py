@@ -3,9 +3,9 @@ from __future__ import annotations
 from ipaddress import IPv4Network, IPv6Network
 from typing import Any
 
-from orchestrator.client.joining import NETWORKS, SERVING
+from orchestrator.client.joining import KUBELET_AUTHORITY_ANNOTATION, NETWORKS_ANNOTATION
 from orchestrator.client.kinds import NODES
-from orchestrator.controllers.nodes.pod_ranges import second_of
+from orchestrator.controllers.nodes.pod_ranges import derive_ipv6_range
 from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
 
 
@@ -24,10 +24,12 @@ async def ranges(s: ControlPlaneHarness) -> dict[str, str | None]:
 
 async def test_each_joined_node_gets_a_range_that_nobody_uses() -> None:
     async with start_control_plane("node-ipam") as s:
-        await add(s, "node-1", {NETWORKS: "10.240.16.0/20,10.112.0.0/20,fd00:1:2:1::/64"})
-        await add(s, "fixed", {SERVING: "pem"}, podCIDR="10.240.0.0/20", podCIDRs=["10.240.0.0/20"])
+        await add(s, "node-1", {NETWORKS_ANNOTATION: "10.240.16.0/20,10.112.0.0/20,fd00:1:2:1::/64"})
+        await add(
+            s, "fixed", {KUBELET_AUTHORITY_ANNOTATION: "pem"}, podCIDR="10.240.0.0/20", podCIDRs=["10.240.0.0/20"]
+        )
         for name in ("a", "b"):
-            await add(s, name, {SERVING: "pem"})
+            await add(s, name, {KUBELET_AUTHORITY_ANNOTATION: "pem"})
         await s.settle()
         found = await ranges(s)
         assert found["node-1"] is None
@@ -38,10 +40,12 @@ async def test_ranges_wait_until_the_servers_nodes_have_named_theirs() -> None:
     async with start_control_plane("node-ipam") as s:
         await add(s, "node-1", {})
         await ready(s, "node-1")
-        await add(s, "a", {SERVING: "pem"})
+        await add(s, "a", {KUBELET_AUTHORITY_ANNOTATION: "pem"})
         await s.settle()
         assert (await ranges(s))["a"] is None
-        await s.client.patch(NODES, "node-1", document={"metadata": {"annotations": {NETWORKS: "10.240.0.0/20"}}})
+        await s.client.patch(
+            NODES, "node-1", document={"metadata": {"annotations": {NETWORKS_ANNOTATION: "10.240.0.0/20"}}}
+        )
         await s.settle()
         assert (await ranges(s))["a"] == "10.240.16.0/20"
 
@@ -50,12 +54,12 @@ async def test_simulated_nodes_have_no_ranges_to_wait_for() -> None:
     async with start_control_plane("node-ipam") as s:
         await add(s, "node-1", {})
         await ready(s, "node-1", "simulated://1.0")
-        await add(s, "a", {SERVING: "pem"})
+        await add(s, "a", {KUBELET_AUTHORITY_ANNOTATION: "pem"})
         await s.settle()
         assert (await ranges(s))["a"] == "10.240.0.0/20"
 
 
 def test_each_range_has_an_ipv6_range_of_its_own() -> None:
     pool, every = IPv6Network("fd00:1:2:100::/56"), list(IPv4Network("10.240.0.0/12").subnets(new_prefix=20))
-    found = [second_of(one, pool) for one in every]
+    found = [derive_ipv6_range(one, pool) for one in every]
     assert found == list(pool.subnets(new_prefix=64))

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.custom.catalog import Catalog
-from orchestrator.api.schema import schema
-from orchestrator.api.type_checking import expression_warnings
+from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.api.schema import load_schema
+from orchestrator.api.type_checking import collect_expression_warnings
 from orchestrator.client.kinds import VALIDATINGADMISSIONPOLICIES
 from tests.controllers.control_plane import start_control_plane
 
@@ -38,8 +38,8 @@ def policy(*validations: dict[str, str], **more: Any) -> dict[str, Any]:
 def test_warnings(expression: str, warning: str) -> None:
     variables = [{"name": "count", "expression": "object.spec.replicas"}]
     kind = {"apiVersion": "v1", "kind": "ConfigMap"}
-    found = expression_warnings(
-        policy({"expression": expression}, variables=variables, paramKind=kind), Catalog(schema())
+    found = collect_expression_warnings(
+        policy({"expression": expression}, variables=variables, paramKind=kind), ResourceCatalog(load_schema())
     )
     assert [each["fieldRef"] for each in found] == (["spec.validations[0].expression"] if warning else [])
     for each in found:

@@ -8,13 +8,13 @@ from orchestrator.client.client import Client
 from orchestrator.client.kinds import EVENTS, PODS, REPLICASETS
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Identity, Request, Response, Verb
-from orchestrator.controllers.workloads.replicaset import ReplicaSets
+from orchestrator.controllers.workloads.replicaset import ReplicaSetController
 from tests.controllers.harness import ControllerHarness, bare_pod, replicaset
 
 
 async def test_a_replicaset_creates_missing_pods() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(ReplicaSets)
+        await s.start_controller(ReplicaSetController)
         await s.client.create(REPLICASETS, replicaset(replicas=3))
         await s.settle()
         pods = await s.objects(PODS)
@@ -25,7 +25,7 @@ async def test_a_replicaset_creates_missing_pods() -> None:
 
 async def test_a_thousand_pods_are_created_once_each_in_two_batches() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(ReplicaSets)
+        await s.start_controller(ReplicaSetController)
         await s.client.create(REPLICASETS, replicaset(replicas=1000))
         await s.settle(3.0)
         assert s.fake_api.requests["create pods"] == 1000
@@ -34,7 +34,7 @@ async def test_a_thousand_pods_are_created_once_each_in_two_batches() -> None:
 
 async def test_scaling_down_deletes_pods_that_are_not_ready_first() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(ReplicaSets)
+        await s.start_controller(ReplicaSetController)
         await s.client.create(REPLICASETS, replicaset(replicas=4))
         await s.settle()
         first = (await s.objects(PODS))[:2]
@@ -48,7 +48,7 @@ async def test_scaling_down_deletes_pods_that_are_not_ready_first() -> None:
 
 async def test_the_status_counts_ready_and_available_pods() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(ReplicaSets)
+        await s.start_controller(ReplicaSetController)
         await s.client.create(REPLICASETS, replicaset(replicas=2, minReadySeconds=10))
         await s.settle()
         await s.make_ready()
@@ -63,7 +63,7 @@ async def test_the_status_counts_ready_and_available_pods() -> None:
 
 async def test_a_matching_orphan_is_adopted_instead_of_a_new_pod() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(ReplicaSets)
+        await s.start_controller(ReplicaSetController)
         await s.client.create(PODS, bare_pod("alone", {"app": "web"}))
         await s.client.create(REPLICASETS, replicaset(replicas=1))
         await s.settle()
@@ -73,7 +73,7 @@ async def test_a_matching_orphan_is_adopted_instead_of_a_new_pod() -> None:
 
 async def test_a_pod_that_stops_matching_is_released_and_replaced() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(ReplicaSets)
+        await s.start_controller(ReplicaSetController)
         await s.client.create(REPLICASETS, replicaset(replicas=1))
         await s.settle()
         (pod,) = await s.objects(PODS)
@@ -86,7 +86,7 @@ async def test_a_pod_that_stops_matching_is_released_and_replaced() -> None:
 
 async def test_a_finished_pod_is_replaced() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(ReplicaSets)
+        await s.start_controller(ReplicaSetController)
         await s.client.create(REPLICASETS, replicaset(replicas=1))
         await s.settle()
         (pod,) = await s.objects(PODS)
@@ -97,7 +97,7 @@ async def test_a_finished_pod_is_replaced() -> None:
 
 async def test_created_pods_have_events() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(ReplicaSets)
+        await s.start_controller(ReplicaSetController)
         await s.client.create(REPLICASETS, replicaset(replicas=2))
         await s.settle()
         events = await s.objects(EVENTS)
@@ -107,7 +107,7 @@ async def test_created_pods_have_events() -> None:
 
 async def test_a_killed_controller_creates_no_surplus_pods() -> None:
     async with ControllerHarness.start() as s:
-        ref = await s.start_controller(ReplicaSets)
+        ref = await s.start_controller(ReplicaSetController)
         await s.client.create(REPLICASETS, replicaset(replicas=700))
         for _ in range(4):
             await s.settle(0.05)
@@ -140,7 +140,7 @@ async def test_a_scale_up_during_a_status_write_creates_all_pods_at_once() -> No
         assert isinstance(s.client.transport, MailboxTransport)
         transport = Scaled(s.client.transport.server, Identity("test"))
         s.client = Client(transport)
-        await s.start_controller(ReplicaSets)
+        await s.start_controller(ReplicaSetController)
         await s.client.create(REPLICASETS, replicaset(replicas=3))
         await s.settle()
         assert transport.bursts == [3, 17]
@@ -150,7 +150,7 @@ async def test_a_scale_up_during_a_status_write_creates_all_pods_at_once() -> No
 
 async def test_deleted_pods_have_events() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(ReplicaSets)
+        await s.start_controller(ReplicaSetController)
         await s.client.create(REPLICASETS, replicaset(replicas=10))
         await s.settle()
         await s.client.patch(REPLICASETS, "web", "default", {"spec": {"replicas": 0}})

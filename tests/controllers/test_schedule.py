@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from orchestrator.controllers.jobs.schedule import Schedule, ScheduleError
+from orchestrator.controllers.jobs.schedule import CronSchedule, ScheduleError
 
 
 def at(text: str) -> float:
@@ -16,9 +16,9 @@ def at(text: str) -> float:
 
 def coming(line: str, since: str, count: int, zone: str = "") -> list[str]:
     """The next times, in UTC without seconds."""
-    schedule, moment, found = Schedule(line, zone), at(since), []
+    schedule, moment, found = CronSchedule(line, zone), at(since), []
     for _ in range(count):
-        following = schedule.after(moment)
+        following = schedule.find_next_time(moment)
         assert following is not None
         moment = following
         found.append(datetime.fromtimestamp(moment, UTC).isoformat()[:16])
@@ -55,12 +55,12 @@ def test_a_day_with_a_step_counts_as_restricted() -> None:
 )
 def test_invalid_schedules_are_refused(line: str) -> None:
     with pytest.raises(ScheduleError):
-        Schedule(line)
+        CronSchedule(line)
 
 
 def test_an_unknown_time_zone_is_refused() -> None:
     with pytest.raises(ScheduleError, match="time zone"):
-        Schedule("* * * * *", "Nowhere/City")
+        CronSchedule("* * * * *", "Nowhere/City")
 
 
 def test_local_hours_follow_daylight_saving() -> None:
@@ -90,42 +90,42 @@ def test_the_hour_after_a_skipped_midnight_is_complete() -> None:
 
 @pytest.mark.parametrize("zone", ["UTC", "Europe/Berlin", "America/New_York", "Asia/Kolkata"])
 def test_searching_backwards_finds_the_same_times(zone: str) -> None:
-    schedule = Schedule("*/15 1-3 * * *", zone)
+    schedule = CronSchedule("*/15 1-3 * * *", zone)
     moment = at("2026-03-25")
     for _ in range(100):
-        following = schedule.after(moment)
+        following = schedule.find_next_time(moment)
         assert following is not None
-        assert schedule.latest(moment, following)[0] == following
-        assert schedule.latest(moment, following - 1)[0] is None
-        assert schedule.latest(moment, following + 59)[0] == following
+        assert schedule.find_latest_time(moment, following)[0] == following
+        assert schedule.find_latest_time(moment, following - 1)[0] is None
+        assert schedule.find_latest_time(moment, following + 59)[0] == following
         moment = following
 
 
 @pytest.mark.parametrize("line", ["*/7 * * * *", "0 3 * * *", "30 1,2 * * *", "15 3 29 2 *", "0 0 1 1 *"])
 @pytest.mark.parametrize("zone", ["", "Europe/Berlin"])
 def test_cached_intervals_change_no_result(line: str, zone: str) -> None:
-    choice, remembering, start = random.Random(f"{line}{zone}"), Schedule(line, zone), at("2026-03-27")
+    choice, remembering, start = random.Random(f"{line}{zone}"), CronSchedule(line, zone), at("2026-03-27")
     for _ in range(300):
         start += choice.choice([0.0, 0.1, 59.9, 60.0, 600.0, 86_400.0 * choice.random()])
         until = start + choice.choice([0.0, 1.0, 60.1, 420.0, 3600.0, 172_800.0])
-        assert remembering.after(start) == Schedule(line, zone).after(start)
-        assert remembering.latest(start, until) == Schedule(line, zone).latest(start, until)
+        assert remembering.find_next_time(start) == CronSchedule(line, zone).find_next_time(start)
+        assert remembering.find_latest_time(start, until) == CronSchedule(line, zone).find_latest_time(start, until)
 
 
 def test_missed_times_are_counted_up_to_a_maximum() -> None:
-    schedule, start = Schedule("0 * * * *"), at("2026-01-01")
-    assert schedule.latest(start, start + 5 * 3600) == (start + 5 * 3600, 5)
-    assert schedule.latest(start, start + 500 * 3600) == (start + 500 * 3600, 101)
-    assert schedule.latest(start, start + 3599) == (None, 0)
+    schedule, start = CronSchedule("0 * * * *"), at("2026-01-01")
+    assert schedule.find_latest_time(start, start + 5 * 3600) == (start + 5 * 3600, 5)
+    assert schedule.find_latest_time(start, start + 500 * 3600) == (start + 500 * 3600, 101)
+    assert schedule.find_latest_time(start, start + 3599) == (None, 0)
 
 
 def test_an_every_schedule_counts_from_the_last_time() -> None:
-    every = Schedule("@every 40s")
-    assert [every.latest(100, until) for until in (139, 140, 230)] == [(None, 0), (140, 1), (220, 3)]
-    assert every.after(220) == 260
+    every = CronSchedule("@every 40s")
+    assert [every.find_latest_time(100, until) for until in (139, 140, 230)] == [(None, 0), (140, 1), (220, 3)]
+    assert every.find_next_time(220) == 260
 
 
 def test_a_time_is_formatted_in_the_schedules_zone() -> None:
     moment = at("2026-07-01T10:00")
-    assert Schedule("* * * * *").text(moment) == "2026-07-01T10:00:00Z"
-    assert Schedule("* * * * *", "Europe/Berlin").text(moment) == "2026-07-01T12:00:00+02:00"
+    assert CronSchedule("* * * * *").format_time(moment) == "2026-07-01T10:00:00Z"
+    assert CronSchedule("* * * * *", "Europe/Berlin").format_time(moment) == "2026-07-01T12:00:00+02:00"

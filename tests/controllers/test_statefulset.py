@@ -8,7 +8,7 @@ import pytest
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import CONTROLLERREVISIONS, PERSISTENTVOLUMECLAIMS, PODS, STATEFULSETS
-from orchestrator.controllers.workloads.statefulset import StatefulSets
+from orchestrator.controllers.workloads.statefulset import StatefulSetController
 from tests.controllers.harness import ControllerHarness, bare_pod, template
 
 
@@ -52,7 +52,7 @@ async def status(s: ControllerHarness) -> Object:
 
 async def test_a_pod_is_created_only_when_the_one_before_is_ready() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(StatefulSets)
+        await s.start_controller(StatefulSetController)
         await s.client.create(STATEFULSETS, statefulset())
         await s.settle()
         assert await names(s) == ["web-0"]
@@ -65,7 +65,7 @@ async def test_a_pod_is_created_only_when_the_one_before_is_ready() -> None:
 
 async def test_a_pod_has_its_stable_identity() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(StatefulSets)
+        await s.start_controller(StatefulSetController)
         await s.client.create(STATEFULSETS, statefulset(1, ordinals={"start": 5}))
         await s.settle()
         (pod,) = await s.objects(PODS)
@@ -79,7 +79,7 @@ async def test_a_pod_has_its_stable_identity() -> None:
 
 async def test_parallel_management_creates_all_pods_at_once() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(StatefulSets)
+        await s.start_controller(StatefulSetController)
         await s.client.create(STATEFULSETS, statefulset(podManagementPolicy="Parallel"))
         await s.settle()
         assert await names(s) == ["web-0", "web-1", "web-2"]
@@ -87,7 +87,7 @@ async def test_parallel_management_creates_all_pods_at_once() -> None:
 
 async def test_scaling_down_deletes_one_pod_at_a_time_from_the_highest() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(StatefulSets)
+        await s.start_controller(StatefulSetController)
         await s.client.create(STATEFULSETS, statefulset())
         await grow(s, 3)
         await s.client.patch(PODS, "web-2", "default", {"metadata": {"finalizers": ["a/b"]}})
@@ -101,7 +101,7 @@ async def test_scaling_down_deletes_one_pod_at_a_time_from_the_highest() -> None
 
 async def test_an_unhealthy_pod_halts_scaling_in_both_directions() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(StatefulSets)
+        await s.start_controller(StatefulSetController)
         await s.client.create(STATEFULSETS, statefulset(2))
         await grow(s, 2)
         broken = {"status": {"conditions": [{"type": "Ready", "status": "False"}]}}
@@ -116,7 +116,7 @@ async def test_an_unhealthy_pod_halts_scaling_in_both_directions() -> None:
 
 async def test_a_failed_pod_is_recreated_under_its_name() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(StatefulSets)
+        await s.start_controller(StatefulSetController)
         await s.client.create(STATEFULSETS, statefulset(1))
         await s.settle()
         (old,) = await s.objects(PODS)
@@ -129,7 +129,7 @@ async def test_a_failed_pod_is_recreated_under_its_name() -> None:
 
 async def test_each_ordinal_has_claims_that_stay_when_the_set_shrinks() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(StatefulSets)
+        await s.start_controller(StatefulSetController)
         await s.client.create(STATEFULSETS, statefulset(2, volumeClaimTemplates=[CLAIM]))
         await grow(s, 2)
         await s.client.patch(STATEFULSETS, "web", "default", {"spec": {"replicas": 1}})
@@ -143,7 +143,7 @@ async def test_each_ordinal_has_claims_that_stay_when_the_set_shrinks() -> None:
 async def test_with_when_scaled_delete_a_claim_is_deleted_with_its_pod() -> None:
     policy = {"whenDeleted": "Retain", "whenScaled": "Delete"}
     async with ControllerHarness.start() as s:
-        await s.start_controller(StatefulSets)
+        await s.start_controller(StatefulSetController)
         spec: Object = {"volumeClaimTemplates": [CLAIM], "persistentVolumeClaimRetentionPolicy": policy}
         await s.client.create(STATEFULSETS, statefulset(2, **spec))
         await grow(s, 2)
@@ -156,7 +156,7 @@ async def test_with_when_scaled_delete_a_claim_is_deleted_with_its_pod() -> None
 
 async def test_with_when_deleted_delete_claims_are_deleted_with_the_set() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(StatefulSets)
+        await s.start_controller(StatefulSetController)
         policy = {"whenDeleted": "Delete", "whenScaled": "Retain"}
         spec: Object = {"volumeClaimTemplates": [CLAIM], "persistentVolumeClaimRetentionPolicy": policy}
         await s.client.create(STATEFULSETS, statefulset(1, **spec))
@@ -176,7 +176,7 @@ async def test_with_when_deleted_delete_claims_are_deleted_with_the_set() -> Non
 )
 async def test_the_retention_policy_respects_other_owners_of_a_claim(stated: Object, taken: bool) -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(StatefulSets)
+        await s.start_controller(StatefulSetController)
         made = await s.client.create(STATEFULSETS, statefulset(1, volumeClaimTemplates=[CLAIM]))
         await s.settle()
         await s.client.patch(
@@ -193,7 +193,7 @@ async def test_the_retention_policy_respects_other_owners_of_a_claim(stated: Obj
 
 async def test_an_update_replaces_pods_from_the_highest_and_waits_for_each() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(StatefulSets)
+        await s.start_controller(StatefulSetController)
         await s.client.create(STATEFULSETS, statefulset())
         await grow(s, 3)
         await s.client.patch(STATEFULSETS, "web", "default", {"spec": {"template": template("web", "web:2")}})
@@ -208,7 +208,7 @@ async def test_an_update_replaces_pods_from_the_highest_and_waits_for_each() -> 
 
 async def test_pods_below_the_partition_keep_their_revision_even_when_replaced() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(StatefulSets)
+        await s.start_controller(StatefulSetController)
         strategy = {"type": "RollingUpdate", "rollingUpdate": {"partition": 2}}
         await s.client.create(STATEFULSETS, statefulset(updateStrategy=strategy))
         await grow(s, 3)
@@ -223,7 +223,7 @@ async def test_pods_below_the_partition_keep_their_revision_even_when_replaced()
 
 async def test_with_on_delete_an_update_waits_for_manual_deletes() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(StatefulSets)
+        await s.start_controller(StatefulSetController)
         await s.client.create(STATEFULSETS, statefulset(2, updateStrategy={"type": "OnDelete"}))
         await grow(s, 2)
         await s.client.patch(STATEFULSETS, "web", "default", {"spec": {"template": template("web", "web:2")}})
@@ -236,7 +236,7 @@ async def test_with_on_delete_an_update_waits_for_manual_deletes() -> None:
 
 async def test_a_rollback_uses_the_old_revision_with_a_new_number() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(StatefulSets)
+        await s.start_controller(StatefulSetController)
         await s.client.create(STATEFULSETS, statefulset(1))
         await grow(s, 1)
         first = (await status(s))["updateRevision"]
@@ -252,7 +252,7 @@ async def test_a_rollback_uses_the_old_revision_with_a_new_number() -> None:
 
 async def test_the_history_is_no_longer_than_its_limit() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(StatefulSets)
+        await s.start_controller(StatefulSetController)
         await s.client.create(STATEFULSETS, statefulset(1, revisionHistoryLimit=1))
         await grow(s, 1)
         for number in range(2, 6):
@@ -264,7 +264,7 @@ async def test_the_history_is_no_longer_than_its_limit() -> None:
 
 async def test_the_next_pod_waits_for_min_ready_seconds() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(StatefulSets)
+        await s.start_controller(StatefulSetController)
         await s.client.create(STATEFULSETS, statefulset(2, minReadySeconds=10))
         await grow(s, 1)
         assert await names(s) == ["web-0"]
@@ -276,7 +276,7 @@ async def test_the_next_pod_waits_for_min_ready_seconds() -> None:
 
 async def test_only_orphans_with_a_name_of_the_set_are_adopted() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(StatefulSets)
+        await s.start_controller(StatefulSetController)
         await s.client.create(PODS, bare_pod("web-0", {"app": "web"}))
         await s.client.create(PODS, bare_pod("other", {"app": "web"}))
         await s.client.create(STATEFULSETS, statefulset(1, updateStrategy={"type": "OnDelete"}))
@@ -288,7 +288,7 @@ async def test_only_orphans_with_a_name_of_the_set_are_adopted() -> None:
 
 async def test_a_name_taken_by_another_revision_counts_as_a_collision() -> None:
     async with ControllerHarness.start() as s:
-        await s.start_controller(StatefulSets)
+        await s.start_controller(StatefulSetController)
         await s.client.create(STATEFULSETS, statefulset(1))
         await s.settle()
         (revision,) = await s.objects(CONTROLLERREVISIONS)

@@ -4,7 +4,7 @@ import datetime
 
 from orchestrator.apiserver.certs import make_ca
 from orchestrator.client.kinds import CLUSTERTRUSTBUNDLES
-from orchestrator.controllers.accounts.trust_bundle import SIGNER, bundle_name
+from orchestrator.controllers.accounts.trust_bundle import SIGNER, compute_bundle_name
 from tests.controllers.control_plane import start_control_plane
 
 
@@ -16,7 +16,7 @@ async def test_the_authority_of_the_api_server_is_published() -> None:
     now, before = authority(), authority()
     async with start_control_plane("trust-bundle", certificate=now) as s:
         await s.settle()
-        name, old = bundle_name(now), bundle_name(before)
+        name, old = compute_bundle_name(now), compute_bundle_name(before)
         assert name.startswith("kubernetes.io:kube-apiserver-serving:")
         spec = {"signerName": SIGNER, "trustBundle": before}
         await s.client.create(CLUSTERTRUSTBUNDLES, {"metadata": {"name": old}, "spec": spec})

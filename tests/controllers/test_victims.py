@@ -9,8 +9,8 @@ from typing import Any
 
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import DELETION_COST, created_at, pod
-from orchestrator.controllers.workloads.victims import victims
+from orchestrator.controllers.machinery.pods import DELETION_COST_ANNOTATION, get_creation_time, get_pod_info
+from orchestrator.controllers.workloads.victims import choose_pods_to_delete
 from tests.controllers.views import view as view_of
 
 NOW = 1_700_000_000.5
@@ -25,7 +25,7 @@ def some_pod(random: Random, number: int) -> View:
         "creationTimestamp": rfc3339(NOW - 2 ** random.uniform(-2, 12)),
     }
     if random.random() < 0.3:
-        metadata["annotations"] = {DELETION_COST: random.choice(["5", "-3", "much"])}
+        metadata["annotations"] = {DELETION_COST_ANNOTATION: random.choice(["5", "-3", "much"])}
     status = {
         "phase": random.choice(["Pending", "Running", "Unknown"]),
         "conditions": [{"type": "Ready", "status": random.choice(["True", "False"]), "lastTransitionTime": since}],
@@ -41,14 +41,14 @@ def bucket(moment: float) -> int:
 
 
 def cost(view: View) -> int:
-    return {"5": 5, "-3": -3}.get(view.annotations.get(DELETION_COST, ""), 0)
+    return {"5": 5, "-3": -3}.get(view.annotations.get(DELETION_COST_ANNOTATION, ""), 0)
 
 
 def by_one_key(views: list[View]) -> list[View]:
-    shared = Counter(pod(view).node for view in views)
+    shared = Counter(get_pod_info(view).node for view in views)
 
     def key(view: View) -> tuple[Any, ...]:
-        held = pod(view)
+        held = get_pod_info(view)
         return (
             held.node != "",
             ["Pending", "Unknown", "Running"].index(held.phase),
@@ -57,7 +57,7 @@ def by_one_key(views: list[View]) -> list[View]:
             -shared[held.node],
             bucket(held.ready_since) if held.ready else 0,
             -held.restarts,
-            bucket(created_at(view)),
+            bucket(get_creation_time(view)),
             view.name,
         )
 
@@ -69,7 +69,7 @@ def test_the_order_of_deletion_equals_a_sort_by_one_key() -> None:
         random = Random(seed)
         views = [some_pod(random, number) for number in range(random.randint(1, 40))]
         count = random.randint(0, len(views))
-        found = victims(views, views, count, NOW)
+        found = choose_pods_to_delete(views, views, count, NOW)
         expected = by_one_key(views)[:count]
         if count == len(views):
             assert {view.name for view in found} == {view.name for view in expected}, f"seed {seed}"

@@ -25,7 +25,7 @@ from orchestrator.controllers.volumes.protection import (
     ClaimProtection,
     VolumeProtection,
 )
-from orchestrator.controllers.volumes.provisioner import VolumeProvisioner, default_class
+from orchestrator.controllers.volumes.provisioner import VolumeProvisioner, build_default_storage_class
 from tests.controllers.harness import ControllerHarness, bare_pod
 
 BASE = "/volumes"
@@ -193,7 +193,7 @@ async def test_a_local_claim_gets_a_directory_that_is_removed_with_it() -> None:
         removed.append(path)
 
     async with ControllerHarness.start() as s:
-        await s.client.create(STORAGECLASSES, default_class())
+        await s.client.create(STORAGECLASSES, build_default_storage_class())
         await s.start_controller(VolumeBinder)
         await start_provisioner(s, remove)
         made = await s.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
@@ -214,7 +214,7 @@ async def test_a_directory_that_cannot_be_removed_keeps_its_volume() -> None:
         raise OSError("busy")
 
     async with ControllerHarness.start() as s:
-        await s.client.create(STORAGECLASSES, default_class())
+        await s.client.create(STORAGECLASSES, build_default_storage_class())
         await s.start_controller(VolumeBinder)
         await start_provisioner(s, remove)
         await s.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
@@ -226,7 +226,9 @@ async def test_a_directory_that_cannot_be_removed_keeps_its_volume() -> None:
 
 async def test_wait_for_first_consumer_provisions_on_the_pods_node() -> None:
     async with ControllerHarness.start() as s:
-        await s.client.create(STORAGECLASSES, {**default_class(), "volumeBindingMode": "WaitForFirstConsumer"})
+        await s.client.create(
+            STORAGECLASSES, {**build_default_storage_class(), "volumeBindingMode": "WaitForFirstConsumer"}
+        )
         for name in ("n1", "n2"):
             await s.client.create(NODES, node(name))
         await s.start_controller(VolumeBinder)
@@ -243,7 +245,9 @@ async def test_wait_for_first_consumer_provisions_on_the_pods_node() -> None:
 
 async def test_the_node_selected_by_the_scheduler_decides_the_volume() -> None:
     async with ControllerHarness.start() as s:
-        await s.client.create(STORAGECLASSES, {**default_class(), "volumeBindingMode": "WaitForFirstConsumer"})
+        await s.client.create(
+            STORAGECLASSES, {**build_default_storage_class(), "volumeBindingMode": "WaitForFirstConsumer"}
+        )
         for name in ("n1", "n2"):
             await s.client.create(NODES, node(name))
             term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [name]}]}
@@ -316,7 +320,7 @@ async def test_a_provisioned_volume_grows_with_its_claim() -> None:
     async with ControllerHarness.start() as s:
         await s.start_controller(VolumeBinder)
         await start_provisioner(s)
-        await s.client.create(STORAGECLASSES, default_class() | {"allowVolumeExpansion": True})
+        await s.client.create(STORAGECLASSES, build_default_storage_class() | {"allowVolumeExpansion": True})
         await s.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
         await s.settle()
         change = {"spec": {"resources": {"requests": {"storage": "3Gi"}}}}

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object, encode
-from orchestrator.client.view import Parts, View
+from orchestrator.client.view import PartDecoder, View
 
 
 def view(obj: Object, revision: int = 1) -> View:
-    return View(encode(obj, revision), Parts())
+    return View(encode(obj, revision), PartDecoder())

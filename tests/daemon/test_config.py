@@ -8,7 +8,7 @@ import yaml
 from orchestrator.daemon.config import ClusterConfig, document, load, parse_listen, settings
 from orchestrator.daemon.errors import ConfigError
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule, read_rule
-from orchestrator.store.archive.keeping import Keeping
+from orchestrator.store.archive.keeping import ArchiveRetention
 
 
 @pytest.mark.parametrize(
@@ -120,8 +120,8 @@ def test_each_documented_setting_is_accepted(tmp_path: Path) -> None:
 def test_how_much_history_is_recorded_reaches_the_daemon(tmp_path: Path, text: str) -> None:
     path = tmp_path / "podium.yaml"
     path.write_text(f"history: {text}")
-    config = load(path, ClusterConfig(data_dir=tmp_path, history=Keeping()))
-    expected = {"off": None, "{age: 90m}": Keeping(5400.0)}.get(text, Keeping(129_600.0, 5 << 30))
+    config = load(path, ClusterConfig(data_dir=tmp_path, history=ArchiveRetention()))
+    expected = {"off": None, "{age: 90m}": ArchiveRetention(5400.0)}.get(text, ArchiveRetention(129_600.0, 5 << 30))
     assert config.history == expected
     assert settings(document(config)).get("history") == expected
 

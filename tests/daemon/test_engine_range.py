@@ -16,10 +16,10 @@ from typing import Any
 
 import pytest
 
-from orchestrator.composition.owners import owner
+from orchestrator.composition.owners import compute_owner_hash
 from orchestrator.daemon.config import ClusterConfig
-from orchestrator.daemon.engine_range import read_ranges
-from orchestrator.daemon.service_range import CONTAINED, is_contained, with_own_range
+from orchestrator.daemon.engine_range import parse_used_ranges
+from orchestrator.daemon.service_range import CONTAINER_POOL, assign_service_range, uses_network_container
 
 
 @pytest.fixture
@@ -46,7 +46,7 @@ def network(name: str, subnet: object) -> dict[str, Any]:
 
 
 def chosen(folder: Path, **more: Any) -> ClusterConfig:
-    return with_own_range(ClusterConfig(data_dir=folder, runtime="auto", **more))
+    return assign_service_range(ClusterConfig(data_dir=folder, runtime="auto", **more))
 
 
 def forget(folder: Path) -> None:
@@ -56,15 +56,17 @@ def forget(folder: Path) -> None:
 def test_the_range_avoids_the_networks_of_others_but_not_the_own_one(answers: dict[str, Any], tmp_path: Path) -> None:
     first = chosen(tmp_path)
     whole = IPv4Network(first.service_cidr).supernet()
-    assert whole.subnet_of(CONTAINED)
-    assert is_contained(first)
+    assert whole.subnet_of(CONTAINER_POOL)
+    assert uses_network_container(first)
     answers["/networks"].append(network("other", whole))
     assert chosen(tmp_path) == first, "it is kept"
     forget(tmp_path)
     second = chosen(tmp_path)
     assert not IPv4Network(second.service_cidr).overlaps(whole)
     forget(tmp_path)
-    answers["/networks"] = [network(f"podium-{owner(tmp_path)}", IPv4Network(second.service_cidr).supernet())]
+    answers["/networks"] = [
+        network(f"podium-{compute_owner_hash(tmp_path)}", IPv4Network(second.service_cidr).supernet())
+    ]
     assert chosen(tmp_path) == second
 
 
@@ -72,19 +74,19 @@ def test_with_an_engine_of_another_machine_services_are_on_loopback(answers: dic
     answers["/info"]["Name"] = "docker-desktop"
     config = chosen(tmp_path)
     assert config.service_cidr.startswith("127.")
-    assert not is_contained(config)
+    assert not uses_network_container(config)
 
 
 def test_a_configured_range_needs_a_free_neighbour_for_pods(answers: dict[str, Any], tmp_path: Path) -> None:
     answers["/networks"].append(network("other", "198.18.1.0/24"))
-    assert not is_contained(chosen(tmp_path, service_cidr="198.18.0.0/24"))
+    assert not uses_network_container(chosen(tmp_path, service_cidr="198.18.0.0/24"))
     config = chosen(tmp_path, service_cidr="198.18.2.0/24")
-    assert is_contained(config)
-    assert not is_contained(replace(config, service_cidr="127.96.0.0/18"))
+    assert uses_network_container(config)
+    assert not uses_network_container(replace(config, service_cidr="127.96.0.0/18"))
 
 
 def test_routes_of_the_machine_count_as_used() -> None:
     routes = "header\neth0 00000000 010200C0 0003 0 0 0 00000000\ntun0 0000A00A 00000000 0001 0 0 0 0000FFFF\n"
-    ranges = read_ranges([], routes, "own")
+    ranges = parse_used_ranges([], routes, "own")
     assert not ranges.is_free(IPv4Network("10.160.64.0/18"))
     assert ranges.is_free(IPv4Network("10.161.0.0/18"))

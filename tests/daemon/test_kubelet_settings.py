@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from orchestrator.client.kinds import NODES, PODS
-from orchestrator.composition.cluster import Cluster
+from orchestrator.composition.cluster import ClusterRuntime
 from orchestrator.daemon.config import ClusterConfig, load
 from orchestrator.daemon.errors import ConfigError
-from orchestrator.daemon.kubelet_settings import settings_of
+from orchestrator.daemon.kubelet_settings import read_node_settings
 
 THREE = """
 nodes: 3
@@ -40,7 +40,7 @@ def loaded(folder: Path, text: str) -> ClusterConfig:
 
 @pytest.mark.slow
 async def test_nodes_have_the_settings_of_all_and_their_own(tmp_path: Path) -> None:
-    async with Cluster(loaded(tmp_path, THREE), seed=1) as cluster:
+    async with ClusterRuntime(loaded(tmp_path, THREE), seed=1) as cluster:
         await asyncio.sleep(2)
         for node in ("node-1", "node-2"):
             spec = {"nodeName": node, "containers": [{"name": "app", "image": "web"}]}
@@ -61,7 +61,11 @@ async def test_nodes_have_the_settings_of_all_and_their_own(tmp_path: Path) -> N
 
 def test_a_relative_path_begins_at_the_file(tmp_path: Path) -> None:
     section = loaded(tmp_path, "kubelet: {staticPodPath: all, nodes: {b: {staticPodPath: ''}, c: }}").kubelet
-    assert [settings_of(section, name).static_pod_path for name in "abc"] == [f"{tmp_path}/all", "", f"{tmp_path}/all"]
+    assert [read_node_settings(section, name).static_pod_path for name in "abc"] == [
+        f"{tmp_path}/all",
+        "",
+        f"{tmp_path}/all",
+    ]
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.daemon.log_lines import LogLines
+from orchestrator.daemon.log_lines import BestEffortLogger
 
 
 def test_a_log_that_cannot_be_written_goes_on_and_says_what_is_missing(
@@ -14,7 +14,7 @@ def test_a_log_that_cannot_be_written_goes_on_and_says_what_is_missing(
     path = tmp_path / "log"
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
     full = os.open("/dev/full", os.O_WRONLY)
-    logger = LogLines(full)
+    logger = BestEffortLogger(full)
     logger.info("one")
     logger.error("two")
     os.dup2(descriptor, full)

@@ -7,17 +7,17 @@ import asyncio
 import pytest
 from dnslib import QTYPE, RR, A, DNSRecord
 
-from orchestrator.dns.aliases import complete, open_alias
-from orchestrator.dns.answer import answer
-from orchestrator.dns.upstream import Upstream
-from orchestrator.dns.zone import Zone, service_of
+from orchestrator.dns.aliases import follow_cnames, unresolved_cname
+from orchestrator.dns.answer import resolve_query
+from orchestrator.dns.upstream import UpstreamResolver
+from orchestrator.dns.zone import Zone, parse_service
 
 DOMAIN = "cluster.local"
 
 
 def external(name: str, target: str) -> Zone:
     zone = Zone()
-    zone.put_service(service_of("default", name, {"type": "ExternalName", "externalName": target}))
+    zone.put_service(parse_service("default", name, {"type": "ExternalName", "externalName": target}))
     return zone
 
 
@@ -29,9 +29,9 @@ async def resolved(zone: Zone, name: str, asked: list[str], kind: str = "A") -> 
         reply.add_answer(RR(query.q.qname, QTYPE.A, rdata=A("192.0.2.7")))
         return bytes(reply.pack())
 
-    reply = answer(DNSRecord.question(f"{name}.default.svc.{DOMAIN}", kind), zone, DOMAIN)
+    reply = resolve_query(DNSRecord.question(f"{name}.default.svc.{DOMAIN}", kind), zone, DOMAIN)
     assert reply is not None
-    await complete(reply, zone, DOMAIN, ask)
+    await follow_cnames(reply, zone, DOMAIN, ask)
     return [str(record.rdata) for record in reply.rr]
 
 
@@ -43,7 +43,7 @@ async def test_a_name_outside_is_asked_for_upstream() -> None:
 
 async def test_a_name_in_the_cluster_is_found_there() -> None:
     zone = external("db", f"real.default.svc.{DOMAIN}")
-    zone.put_service(service_of("default", "real", {"clusterIP": "10.96.0.7", "clusterIPs": ["10.96.0.7"]}))
+    zone.put_service(parse_service("default", "real", {"clusterIP": "10.96.0.7", "clusterIPs": ["10.96.0.7"]}))
     asked: list[str] = []
     assert (await resolved(zone, "db", asked))[-1] == "10.96.0.7"
     assert asked == []
@@ -52,16 +52,16 @@ async def test_a_name_in_the_cluster_is_found_there() -> None:
 async def test_a_circle_of_aliases_ends() -> None:
     zone = external("one", f"two.default.svc.{DOMAIN}")
     zone.put_service(
-        service_of("default", "two", {"type": "ExternalName", "externalName": f"one.default.svc.{DOMAIN}"})
+        parse_service("default", "two", {"type": "ExternalName", "externalName": f"one.default.svc.{DOMAIN}"})
     )
     assert len(await resolved(zone, "one", [])) < 20
 
 
 def test_only_questions_for_addresses_need_the_end_of_the_chain() -> None:
     zone = external("db", "db.example.com")
-    reply = answer(DNSRecord.question(f"db.default.svc.{DOMAIN}", "CNAME"), zone, DOMAIN)
+    reply = resolve_query(DNSRecord.question(f"db.default.svc.{DOMAIN}", "CNAME"), zone, DOMAIN)
     assert reply is not None
-    assert open_alias(reply) == ""
+    assert unresolved_cname(reply) == ""
 
 
 @pytest.mark.real_loop
@@ -88,9 +88,9 @@ async def test_a_reply_that_fits_no_datagram_is_fetched_over_tcp() -> None:
     port = stream.sockets[0].getsockname()[1]
     datagrams, _ = await asyncio.get_running_loop().create_datagram_endpoint(Server, local_addr=("127.0.0.1", port))
     try:
-        upstream = Upstream([f"127.0.0.1:{port}"])
-        short = await upstream.ask(query.pack())
-        full = await upstream.ask(query.pack(), whole=True)
+        upstream = UpstreamResolver([f"127.0.0.1:{port}"])
+        short = await upstream.forward_query(query.pack())
+        full = await upstream.forward_query(query.pack(), any_size=True)
         assert short is not None
         assert full is not None
         assert DNSRecord.parse(short).header.tc == 1

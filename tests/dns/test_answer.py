@@ -3,8 +3,8 @@ from __future__ import annotations
 import pytest
 from dnslib import QTYPE, RCODE, DNSRecord
 
-from orchestrator.dns.answer import answer, pack_for_udp
-from orchestrator.dns.zone import Endpoint, Port, Zone, endpoints_of, service_of
+from orchestrator.dns.answer import pack_for_udp, resolve_query
+from orchestrator.dns.zone import Zone, ZoneEndpoint, ZonePort, parse_endpoints, parse_service
 
 DOMAIN = "cluster.local"
 
@@ -14,27 +14,27 @@ def zone() -> Zone:
     zone = Zone()
     http = {"name": "http", "protocol": "TCP", "port": 80}
     zone.put_service(
-        service_of("default", "web", {"clusterIP": "10.96.0.7", "clusterIPs": ["10.96.0.7"], "ports": [http]})
+        parse_service("default", "web", {"clusterIP": "10.96.0.7", "clusterIPs": ["10.96.0.7"], "ports": [http]})
     )
-    zone.put_service(service_of("default", "db", {"clusterIP": "None", "ports": [{"name": "sql", "port": 5432}]}))
-    zone.put_service(service_of("default", "out", {"type": "ExternalName", "externalName": "example.com"}))
-    sql = (Port("sql", "TCP", 5432),)
+    zone.put_service(parse_service("default", "db", {"clusterIP": "None", "ports": [{"name": "sql", "port": 5432}]}))
+    zone.put_service(parse_service("default", "out", {"type": "ExternalName", "externalName": "example.com"}))
+    sql = (ZonePort("sql", "TCP", 5432),)
     endpoints = (
-        Endpoint("10.1.0.1", "db-0", True, sql),
-        Endpoint("10.1.0.2", "db-1", False, sql),
-        Endpoint("10.1.0.3", "", True, sql),
+        ZoneEndpoint("10.1.0.1", "db-0", True, sql),
+        ZoneEndpoint("10.1.0.2", "db-1", False, sql),
+        ZoneEndpoint("10.1.0.3", "", True, sql),
     )
     zone.put_slice("default/db-x", ("default", "db"), endpoints)
     both = {"clusterIP": "10.96.0.8", "clusterIPs": ["10.96.0.8", "fd00::8"], "ports": [http]}
-    zone.put_service(service_of("default", "both", both))
-    zone.put_service(service_of("default", "pair", {"clusterIP": "None"}))
+    zone.put_service(parse_service("default", "both", both))
+    zone.put_service(parse_service("default", "pair", {"clusterIP": "None"}))
     for address in ("10.1.0.4", "fd00:1::4"):
-        zone.put_slice(f"default/pair-{address}", ("default", "pair"), (Endpoint(address, "pair-0", True, sql),))
+        zone.put_slice(f"default/pair-{address}", ("default", "pair"), (ZoneEndpoint(address, "pair-0", True, sql),))
     return zone
 
 
 def ask(zone: Zone, name: str, kind: str = "A") -> tuple[str, list[str]] | None:
-    reply = answer(DNSRecord.question(name, kind), zone, DOMAIN)
+    reply = resolve_query(DNSRecord.question(name, kind), zone, DOMAIN)
     return None if reply is None else (RCODE[reply.header.rcode], [str(record.rdata) for record in reply.rr])
 
 
@@ -87,7 +87,7 @@ def test_an_unknown_name_in_the_cluster_is_nxdomain(zone: Zone, name: str) -> No
 
 
 def test_an_empty_reply_has_the_soa_record(zone: Zone) -> None:
-    reply = answer(DNSRecord.question("none.default.svc.cluster.local"), zone, DOMAIN)
+    reply = resolve_query(DNSRecord.question("none.default.svc.cluster.local"), zone, DOMAIN)
     assert reply is not None
     assert [record.rtype for record in reply.auth] == [QTYPE.SOA]
 
@@ -105,20 +105,20 @@ def test_the_names_of_a_removed_service_are_removed(zone: Zone) -> None:
 
 
 def test_unready_addresses_are_published_if_the_service_wants_it(zone: Zone) -> None:
-    zone.put_service(service_of("default", "db", {"clusterIP": "None", "publishNotReadyAddresses": True}))
+    zone.put_service(parse_service("default", "db", {"clusterIP": "None", "publishNotReadyAddresses": True}))
     assert ask(zone, "db-1.db.default.svc.cluster.local") == ("NOERROR", ["10.1.0.2"])
 
 
 def test_endpoints_without_conditions_are_ready() -> None:
-    made = endpoints_of({"ports": [{"port": 1}], "endpoints": [{"addresses": ["10.0.0.1"]}]})
-    assert made == (Endpoint("10.0.0.1", "", True, (Port("", "TCP", 1),)),)
+    made = parse_endpoints({"ports": [{"port": 1}], "endpoints": [{"addresses": ["10.0.0.1"]}]})
+    assert made == (ZoneEndpoint("10.0.0.1", "", True, (ZonePort("", "TCP", 1),)),)
 
 
 def test_a_reply_too_large_for_udp_is_truncated(zone: Zone) -> None:
-    endpoints = tuple(Endpoint(f"10.2.{number // 250}.{number % 250 + 1}", "", True, ()) for number in range(60))
+    endpoints = tuple(ZoneEndpoint(f"10.2.{number // 250}.{number % 250 + 1}", "", True, ()) for number in range(60))
     zone.put_slice("default/many", ("default", "db"), endpoints)
     query = DNSRecord.question("db.default.svc.cluster.local")
-    reply = answer(query, zone, DOMAIN)
+    reply = resolve_query(query, zone, DOMAIN)
     assert reply is not None
     short = DNSRecord.parse(pack_for_udp(query, reply))
     assert short.header.tc == 1

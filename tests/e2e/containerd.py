@@ -12,7 +12,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from orchestrator.kubelet.runtime.cri.address import EXTRA, is_installed
+from orchestrator.kubelet.runtime.cri.address import INSTALL_COMMAND, is_installed
 from orchestrator.kubelet.runtime.process.firewall import remove_egress
 from tests.e2e.binaries import unavailable
 from tests.e2e.images import IMAGE, USERS, busybox
@@ -80,7 +80,7 @@ def running(folder: Path) -> Iterator[Containerd]:
     if os.geteuid() or shutil.which("containerd") is None or not (PLUGINS / "bridge").exists():
         unavailable("no containerd with CNI plugins (Debian: containerd, containernetworking-plugins), or not root")
     if not is_installed():
-        unavailable(f"the packages of the extra cri are missing: {EXTRA}")
+        unavailable(f"the packages of the extra cri are missing: {INSTALL_COMMAND}")
     (folder / "cni").mkdir()
     (folder / "config.toml").write_text(CONFIG.format(plugins=PLUGINS, folder=folder))
     found = Containerd(folder)
@@ -106,22 +106,24 @@ def _name_of_bridge(folder: Path) -> str:
 
 async def add_image(socket: Path, name: str, **settings: object) -> None:
     """Store busybox under this name, with ``settings`` such as ``User``."""
-    from orchestrator.kubelet.runtime.cri.client import Client
+    from orchestrator.kubelet.runtime.cri.client import CriClient
     from orchestrator.kubelet.runtime.cri.containerd import ARCHITECTURES, import_image
-    from orchestrator.kubelet.runtime.cri.oci import image_of
+    from orchestrator.kubelet.runtime.cri.oci import single_layer_image
 
-    client = Client(socket)
+    client = CriClient(socket)
     common = {"Env": ["PATH=/bin"], "Cmd": ["sh"]}
-    await import_image(client, name, image_of(busybox(), ARCHITECTURES[platform.machine()], common | settings))
+    await import_image(
+        client, name, single_layer_image(busybox(), ARCHITECTURES[platform.machine()], common | settings)
+    )
     client.close()
 
 
 async def _remove_pods(socket: Path) -> None:
     """End everything that still runs: it would outlive containerd."""
     from orchestrator.kubelet.runtime.cri import api_pb2 as api
-    from orchestrator.kubelet.runtime.cri.client import Client
+    from orchestrator.kubelet.runtime.cri.client import CriClient
 
-    client = Client(socket)
+    client = CriClient(socket)
     listed = await client.call("ListPodSandbox", api.ListSandboxes(), api.Sandboxes, reason="Test")
     for sandbox in listed.items:
         for method in ("StopPodSandbox", "RemovePodSandbox"):

@@ -46,7 +46,7 @@ class Daemon:
         """``kill -9``, and wait until it is gone."""
         record = self.record()
         os.kill(record.pid, signal.SIGKILL)
-        while record.alive():
+        while record.is_alive():
             time.sleep(0.005)
 
     def record(self) -> DaemonRecord:

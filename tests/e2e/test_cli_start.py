@@ -136,7 +136,7 @@ def test_containers_outlive_the_daemon_and_are_adopted_and_down_stops_them(fresh
     pace = slowness()
     record, began = fresh.record(), time.monotonic()
     os.kill(record.pid, signal.SIGTERM)
-    fresh.wait("the daemon ends", lambda: not record.alive(), 5 * pace)
+    fresh.wait("the daemon ends", lambda: not record.is_alive(), 5 * pace)
     assert time.monotonic() - began <= 5 * pace
     assert pids(fresh) == before
 

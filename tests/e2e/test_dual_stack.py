@@ -8,14 +8,16 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.composition.second_family import DISABLED
+from orchestrator.composition.second_family import DISABLE_IPV6_FILE
 from tests.e2e.daemon import Daemon
 from tests.e2e.test_ingress import ask, ports
 
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.skipif(os.geteuid() != 0, reason="pods have addresses of their own as root only"),
-    pytest.mark.skipif(not DISABLED.exists() or DISABLED.read_text().strip() != "0", reason="IPv6 is disabled"),
+    pytest.mark.skipif(
+        not DISABLE_IPV6_FILE.exists() or DISABLE_IPV6_FILE.read_text().strip() != "0", reason="IPv6 is disabled"
+    ),
 ]
 
 CONFIG = "serviceCIDR: 10.95.192.0/20,fd00:10:95::/112\nimages: {example/sh: [sh]}\n"

@@ -24,8 +24,8 @@ from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import DEPLOYMENTS, LEASES, NODES
-from orchestrator.client.kubeconfig import load
-from orchestrator.composition.pki import share
+from orchestrator.client.kubeconfig import load_kubeconfig
+from orchestrator.composition.pki import copy_shared_keys
 from orchestrator.daemon import datadir
 from orchestrator.daemon.config import ClusterConfig, document
 from tests.polling import block_until, wait_until
@@ -45,10 +45,10 @@ class Together:
     def __init__(self, directory: Path) -> None:
         self.directory = directory
         base = ClusterConfig(data_dir=directory, listen=("127.0.0.1", 0), nodes=0, runtime="simulated")
-        self.configs = {config.member: config for config in members.plan(base, 3)}
+        self.configs = {config.member: config for config in members.build_member_configs(base, 3)}
         self._processes: dict[int, subprocess.Popen[bytes]] = {}
         for member in self.configs:
-            share(directory, self.folder(member), time.time())
+            copy_shared_keys(directory, self.folder(member), time.time())
             self.start(member, nodes=0)
         self.wait()
 
@@ -119,7 +119,7 @@ def together(tmp_path: Path) -> Iterator[Together]:
 async def connected(together: Together, first: int) -> AsyncIterator[Patient]:
     """A client whose first server is that of member ``first``."""
     order = [first, *(member for member in together.configs if member != first)]
-    mine, *others = [load(together.folder(member) / "kubeconfig") for member in order]
+    mine, *others = [load_kubeconfig(together.folder(member) / "kubeconfig") for member in order]
     transport = HttpTransport(structs.replace(mine, others=tuple(other.server for other in others)))
     try:
         yield Patient(transport)

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.composition.owners import owner
+from orchestrator.composition.owners import compute_owner_hash
 from tests.e2e import workloads
 from tests.e2e.conftest import RUNTIMES
 from tests.e2e.daemon import Daemon
@@ -198,7 +198,7 @@ def test_the_rules_outlive_a_killed_daemon(field: Field, daemon: Daemon) -> None
     expected = field.expected([{"namespace": "x", "spec": isolated("Ingress")}])
     field.spaces["x"].wait("the rules", lambda: field.reached() == expected, 20)
     daemon.kill()
-    [table] = [name for name in tables() if name.endswith(owner(daemon.data_dir)) and "policies" in name]
+    [table] = [name for name in tables() if name.endswith(compute_owner_hash(daemon.data_dir)) and "policies" in name]
     daemon.up()
     field.spaces["x"].wait("the same rules", lambda: table in tables() and field.reached() == expected, 20)
     field.spaces["x"]("delete", "networkpolicies", "--all")

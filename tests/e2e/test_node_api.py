@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.kubelet.runtime.pod_group import group_of
+from orchestrator.kubelet.runtime.pod_group import cgroup_path
 from tests.e2e import workloads
 from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.images import IMAGE
@@ -90,7 +90,7 @@ def test_a_running_pod_gets_more_memory_for_all_its_containers(space: Space) -> 
         "the new size",
         lambda: space.json("get", "pod", "whole")["status"]["resources"]["limits"] == {"memory": "128Mi"},
     )
-    folder = group_of(space.json("get", "pod", "whole")["metadata"]["uid"])
+    folder = cgroup_path(space.json("get", "pod", "whole")["metadata"]["uid"])
     files = [Path(f"/sys/fs/cgroup/memory{folder}/memory.limit_in_bytes"), Path(f"/sys/fs/cgroup{folder}/memory.max")]
     assert [int(file.read_text()) for file in files if file.exists()] == [128 * 2**20]
 

@@ -11,7 +11,7 @@ from uuid import uuid4
 
 import pytest
 
-from orchestrator.composition.nodes import PULLED
+from orchestrator.composition.nodes import PULLED_IMAGES_FILE
 from tests.e2e import workloads
 from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.images import IMAGE
@@ -70,7 +70,7 @@ def test_a_full_disk_takes_the_pulled_image_and_no_other(own: Daemon) -> None:
             own.apply(json.dumps(workloads.pod("both", containers[0], **spec)))
             own.wait("the pod", lambda: own.json("get", "pod", "both")["status"]["phase"] == "Succeeded")
             own.down()
-            file = own.data_dir / "nodes" / PULLED
+            file = own.data_dir / "nodes" / PULLED_IMAGES_FILE
             [(image_id, entry)] = json.loads(file.read_text()).items()
             file.write_text(json.dumps({image_id: entry | {"pulled_at": 0, "used_at": 0}}))
             up(own, evictionHard={"imagefs.available": "1Ei"})

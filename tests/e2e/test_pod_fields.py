@@ -230,13 +230,16 @@ def test_the_limits_of_a_pod_hold_for_its_containers_together(space: Space) -> N
     resources = {"limits": {"cpu": "500m", "memory": "64Mi"}}
     space.apply(pod(space, "whole", container("while :; do sleep 0.2; done"), resources=resources))
     space.ready("whole")
-    name = pod_group.group_of(space.json("get", "pod", "whole")["metadata"]["uid"]).lstrip("/")
+    name = pod_group.cgroup_path(space.json("get", "pod", "whole")["metadata"]["uid"]).lstrip("/")
     if space.events("NotEnforced"):
         unavailable("the runtime has control groups of systemd")
 
     def limits() -> list[str]:
         """By version 1 of control groups, or by version 2."""
-        files = (*pod_group.ROOT.glob(f"memory/{name}/memory.limit_in_bytes"), pod_group.ROOT / name / "memory.max")
+        files = (
+            *pod_group.CGROUP_ROOT.glob(f"memory/{name}/memory.limit_in_bytes"),
+            pod_group.CGROUP_ROOT / name / "memory.max",
+        )
         return [file.read_text() for file in files if file.exists()]
 
     assert limits() == [f"{64 * 1024**2}\n"]

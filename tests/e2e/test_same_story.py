@@ -17,7 +17,7 @@ import pytest
 from orchestrator import Cluster, Rule
 from orchestrator.apiserver.door_messages import ReadHistory
 from orchestrator.client.kinds import PODS
-from orchestrator.composition.identities import MASTERS
+from orchestrator.composition.identities import ADMIN_IDENTITY
 from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.images import USERS, require_docker
 from tests.e2e.stories import READY, STORIES, Story
@@ -71,8 +71,8 @@ async def simulate() -> States:
         await cluster.advance(seconds=90)
         found = {}
         for one in STORIES:
-            with cluster._passing():
-                history = await cluster.api.ask(ReadHistory(MASTERS, PODS.target("default", one.name), 200))
+            with cluster._let_time_pass():
+                history = await cluster.api.ask(ReadHistory(ADMIN_IDENTITY, PODS.target("default", one.name), 200))
             found[one.name] = truncate_states(one, [state(version.object) for version in history.versions])
         return found
 

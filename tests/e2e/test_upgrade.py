@@ -16,7 +16,7 @@ from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import CONFIGMAPS
-from orchestrator.client.kubeconfig import load
+from orchestrator.client.kubeconfig import load_kubeconfig
 from orchestrator.daemon.datadir import read_record
 from tests.polling import wait_until
 
@@ -83,7 +83,7 @@ class Writer:
 
     @contextlib.asynccontextmanager
     async def connect(self):
-        transport = HttpTransport(load(self.member_dir / "kubeconfig"))
+        transport = HttpTransport(load_kubeconfig(self.member_dir / "kubeconfig"))
         try:
             yield Client(transport)
         finally:

@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 from dnslib import DNSRecord
 
-from orchestrator.composition.owners import owner
+from orchestrator.composition.owners import compute_owner_hash
 from tests.e2e.daemon import Daemon
 from tests.e2e.images import require_docker
 from tests.e2e.ordinary import UID, OrdinaryDaemon, User, ordinary_user
@@ -103,13 +103,13 @@ def in_engine(daemon: Daemon) -> list[str]:
     """The containers and networks of a cluster."""
     listed = docker("ps", "--all", "--format", '{{.Label "podium.dev/owner"}}')
     listed += docker("network", "ls", "--format", "{{.Name}}")
-    return [one for one in listed if owner(daemon.data_dir) in one]
+    return [one for one in listed if compute_owner_hash(daemon.data_dir) in one]
 
 
 def on_bridge(daemon: Daemon, address: str) -> str:
     """The address, if packets for it stay on this machine."""
     route = subprocess.run(["ip", "route", "get", address], check=True, capture_output=True, text=True).stdout
-    assert f"dev pd{owner(daemon.data_dir)[:10]} " in route
+    assert f"dev pd{compute_owner_hash(daemon.data_dir)[:10]} " in route
     return address
 
 
@@ -151,7 +151,7 @@ def test_the_machine_reaches_names_load_balancers_node_ports_and_ingresses(shop:
 
 
 def test_services_return_after_the_network_container_or_the_daemon_was_killed(shop: Space) -> None:
-    docker("kill", f"podium-{owner(shop.daemon.data_dir)}-network")
+    docker("kill", f"podium-{compute_owner_hash(shop.daemon.data_dir)}-network")
     wait_for_services(shop)
     shop.daemon.kill()
     shop.daemon.up()

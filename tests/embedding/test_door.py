@@ -20,7 +20,7 @@ def test_keys_are_created_in_the_first_writable_folder(tmp_path: Path) -> None:
 
 
 def test_no_key_file_is_left_behind(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(door, "IN_MEMORY", (tmp_path,))
-    made = door.keys(config())
+    monkeypatch.setattr(door, "RAM_DIRECTORIES", (tmp_path,))
+    made = door.prepare_pki(config())
     assert list(tmp_path.iterdir()) == []
     assert made.tls.cert_store_stats()["x509_ca"] == 1

@@ -47,7 +47,7 @@ async def test_a_program_sleeps_and_sees_the_date_in_the_clusters_time() -> None
 
 async def test_an_idle_connection_costs_no_instants(monkeypatch: pytest.MonkeyPatch) -> None:
     turns = 0
-    turn = GuestLoop.turn
+    turn = GuestLoop.run_due_work
 
     def counted(self: GuestLoop) -> None:
         nonlocal turns
@@ -67,7 +67,7 @@ async def test_an_idle_connection_costs_no_instants(monkeypatch: pytest.MonkeyPa
         asked = asyncio.Event()
         await cluster.beside(program())
         await asked.wait()
-        monkeypatch.setattr(GuestLoop, "turn", counted)
+        monkeypatch.setattr(GuestLoop, "run_due_work", counted)
         await cluster.advance(hours=1)
     assert turns < 20
 

@@ -18,8 +18,8 @@ from orchestrator.embedding.blocking import BlockingCluster, BlockingFaults
 from orchestrator.embedding.errors import NoSuchNode
 from orchestrator.embedding.faults import Compact, Drop
 from orchestrator.embedding.injection import OUT_OF_SERVICE, Faults
-from orchestrator.embedding.links import Links
-from orchestrator.embedding.standing import Call
+from orchestrator.embedding.links import SimulatedLinks
+from orchestrator.embedding.standing import ClientCall
 from tests.embedding.manifests import POD, WEB
 
 VERBS = sorted(name for name, found in vars(Faults).items() if inspect.iscoroutinefunction(found) and name[0] != "_")
@@ -115,17 +115,17 @@ def test_a_blocking_cluster_offers_faults_in_both_places() -> None:
 
 async def test_the_share_of_lost_requests_is_exact() -> None:
     lost = 0
-    links = Links(
+    links = SimulatedLinks(
         LoopClock(), random.Random(1), lambda told: None, spawn=lambda task, name: None, kill=bool, counts=Counter()
     )
-    call = Call("me", (Request(Verb.GET, PODS.target("default", "web")),))
+    call = ClientCall("me", (Request(Verb.GET, PODS.target("default", "web")),))
     for share in (1.0, 0.4):
         links.faults.add(Drop(share))
         lost = 0
         for _ in range(1000):
             try:
-                await links.go(call)
-                await links.back(call)
+                await links.apply_request_faults(call)
+                await links.apply_response_faults(call)
             except TransportError:
                 lost += 1
         assert lost == pytest.approx(1000 * share, abs=50)

@@ -8,7 +8,7 @@ import selectors
 import pytest
 
 from actors.testing.loop import DeterministicLoop
-from orchestrator.embedding.turns import MAX_TURNS, quick, run_turns
+from orchestrator.embedding.turns import MAX_ITERATIONS, get_ready_queue, run_ready_callbacks
 
 pytestmark = pytest.mark.real_loop
 
@@ -23,9 +23,9 @@ class Counting(selectors.DefaultSelector):
 
 async def turns() -> int:
     loop = asyncio.get_running_loop()
-    ready = quick(loop)
+    ready = get_ready_queue(loop)
     assert ready is not None
-    return await run_turns(loop, ready)
+    return await run_ready_callbacks(loop, ready)
 
 
 async def chain(name: str, steps: int, order: list[str]) -> None:
@@ -90,8 +90,8 @@ async def test_an_endless_callback_does_not_prevent_polling() -> None:
             await asyncio.sleep(0)
 
     spinning = asyncio.ensure_future(spin())
-    assert await turns() == MAX_TURNS
-    assert count <= MAX_TURNS + 2
+    assert await turns() == MAX_ITERATIONS
+    assert count <= MAX_ITERATIONS + 2
     stop.set()
     await spinning
 
@@ -110,10 +110,10 @@ async def test_the_error_of_a_callback_goes_to_the_handler_of_the_loop() -> None
 
 def test_other_loops_and_debug_mode_run_normally() -> None:
     loop = asyncio.new_event_loop()
-    assert quick(loop) is not None
+    assert get_ready_queue(loop) is not None
     loop.set_debug(True)
-    assert quick(loop) is None
+    assert get_ready_queue(loop) is None
     loop.close()
     deterministic = DeterministicLoop(7)
-    assert quick(deterministic) is None
+    assert get_ready_queue(deterministic) is None
     deterministic.close()

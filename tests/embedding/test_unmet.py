@@ -8,7 +8,7 @@ import pytest
 
 from orchestrator import Cluster, Unmet
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.embedding.fitting import why_no_node
+from orchestrator.embedding.fitting import explain_unschedulable
 from tests.embedding.manifests import WEB
 
 
@@ -98,4 +98,4 @@ def pod(cpu: str, node: str = "", **spec: object) -> Object:
     ],
 )
 def test_the_reasons_why_no_node_fits(asked: Object, nodes: list[Object], pods: list[Object], said: str) -> None:
-    assert why_no_node(asked, nodes, pods) == said
+    assert explain_unschedulable(asked, nodes, pods) == said

@@ -8,12 +8,12 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import CONFIGMAPS
-from orchestrator.client.reflector import Query
-from orchestrator.embedding.watching import watch
+from orchestrator.client.reflector import WatchQuery
+from orchestrator.embedding.watching import watch_changes
 from orchestrator.store.protocol import Refusal
 from tests.controllers.harness import ControllerHarness
 
-ALL = Query(CONFIGMAPS)
+ALL = WatchQuery(CONFIGMAPS)
 
 
 def config(name: str) -> Object:
@@ -22,7 +22,7 @@ def config(name: str) -> Object:
 
 async def test_an_iterator_that_lags_gets_each_change_once_and_the_watch_resumes_when_it_has_caught_up() -> None:
     async with ControllerHarness.start() as s:
-        changes = watch(s.system, s.client, ALL, s.fake_api.revision)
+        changes = watch_changes(s.system, s.client, ALL, s.fake_api.revision)
         await s.client.create(CONFIGMAPS, config("c0"))
         seen = [(await anext(changes)).object.metadata.name]
         for number in range(1, 5):
@@ -38,7 +38,7 @@ async def test_an_iterator_that_lags_gets_each_change_once_and_the_watch_resumes
 @pytest.mark.parametrize("reason", [Refusal.STOPPED, Refusal.COMPACTED])
 async def test_changes_that_are_no_longer_kept_are_an_error_and_not_skipped(reason: Refusal) -> None:
     async with ControllerHarness.start() as s:
-        changes = watch(s.system, s.client, ALL, s.fake_api.revision)
+        changes = watch_changes(s.system, s.client, ALL, s.fake_api.revision)
         await s.client.create(CONFIGMAPS, config("one"))
         await anext(changes)
         s.fake_api.end_watches(reason)
@@ -51,7 +51,7 @@ async def test_changes_that_are_no_longer_kept_are_an_error_and_not_skipped(reas
 
 async def test_an_iterator_does_not_outwait_its_actor() -> None:
     async with ControllerHarness.start() as s:
-        changes = watch(s.system, s.client, ALL, s.fake_api.revision)
+        changes = watch_changes(s.system, s.client, ALL, s.fake_api.revision)
         await s.client.create(CONFIGMAPS, config("one"))
         await anext(changes)
         s.system.kill(next(path for path in s.system.cells if "follower" in path))

@@ -11,7 +11,7 @@ from actors.testing import Probe
 from orchestrator import Cluster
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import Kind
-from orchestrator.client.node import Finished, Input, OpenExec, OpenLog, OpenPort, Output
+from orchestrator.client.node import Input, OpenExec, OpenLog, OpenPort, Output, SessionFinished
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.kubelet.runtime.stage import Stage
 
@@ -36,7 +36,7 @@ async def said(cluster: Cluster, make: Callable[[str, Any], Any], *, to: bytes =
     if to:
         await opened.session.tell(Input(to))
         return b"".join([(await probe.get(Output)).data for _ in range(enough)])
-    await probe.get(Finished)
+    await probe.get(SessionFinished)
     return b"".join(message.data for message in probe.messages if isinstance(message, Output))
 
 

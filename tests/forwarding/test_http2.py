@@ -21,11 +21,11 @@ from grpclib.exceptions import GRPCError
 from grpclib.server import Server as GrpcServer
 from multidict import CIMultiDict
 
-from orchestrator.apiserver.certs import Pair, make_ca, make_serving
-from orchestrator.forwarding.grpc import is_grpc, refusal
+from orchestrator.apiserver.certs import CertKeyPair, make_ca, make_serving_cert
+from orchestrator.forwarding.grpc import error_response, is_grpc
 from orchestrator.forwarding.http2.client import ClientConnection, Http2Client
-from orchestrator.forwarding.server import Server
-from orchestrator.ingress.certificates import Certificates, context_of
+from orchestrator.forwarding.server import DualProtocolServer
+from orchestrator.ingress.certificates import CertificateSelector, make_server_context
 from orchestrator.ingress.forwarder import Forwarder
 from orchestrator.proxy.portals import Endpoint
 
@@ -86,8 +86,8 @@ class Echo:
 
 
 @asynccontextmanager
-async def listening(handle: Any, tls: ssl.SSLContext | None = None) -> AsyncIterator[tuple[int, Server]]:
-    server = Server(handle)
+async def listening(handle: Any, tls: ssl.SSLContext | None = None) -> AsyncIterator[tuple[int, DualProtocolServer]]:
+    server = DualProtocolServer(handle)
     runner = web.ServerRunner(server, shutdown_timeout=0.1)
     await runner.setup()
     await web.TCPSite(runner, "127.0.0.1", 0, ssl_context=tls).start()
@@ -98,7 +98,7 @@ async def listening(handle: Any, tls: ssl.SSLContext | None = None) -> AsyncIter
 
 
 @asynccontextmanager
-async def routed(port: int, *, http2: bool = True) -> AsyncIterator[tuple[int, Server]]:
+async def routed(port: int, *, http2: bool = True) -> AsyncIterator[tuple[int, DualProtocolServer]]:
     """The port of a router to a backend at ``port``."""
     forwarder = Forwarder()
 
@@ -117,7 +117,7 @@ def _channel(port: int) -> Channel:
 
 
 @asynccontextmanager
-async def grpc(service: Echo) -> AsyncIterator[tuple[Channel, Server]]:
+async def grpc(service: Echo) -> AsyncIterator[tuple[Channel, DualProtocolServer]]:
     backend = GrpcServer([service], codec=Bytes())  # type: ignore[list-item]
     await backend.start("127.0.0.1", 0)
     port = backend._server.sockets[0].getsockname()[1]  # type: ignore[union-attr]
@@ -189,7 +189,7 @@ async def test_many_calls_share_a_connection() -> None:
     async with grpc(Echo()) as (channel, server):
         sent = [b"%d" % number for number in range(100)]
         assert await asyncio.gather(*(ask(channel, each) for each in sent)) == sent
-        assert len(server._http2) == 1
+        assert len(server._http2_connections) == 1
 
 
 async def backend(request: web.BaseRequest) -> web.StreamResponse:
@@ -283,16 +283,16 @@ async def test_a_connection_that_is_asked_to_leave_ends_its_streams_first() -> N
 
     client = Http2Client(connect_seconds=5, keep_seconds=5)
     async with listening(echo) as (port, server):
-        connection = await client.connection("127.0.0.1", port)
+        connection = await client.get_connection("127.0.0.1", port)
         async with await connection.request("POST", "/", CIMultiDict(Host="a"), body()) as response:
             assert await anext(response.content) == b"one"
             server.pre_shutdown()
             async with await connection.request("GET", "/", CIMultiDict(Host="a"), b"") as empty:
                 assert [piece async for piece in empty.content] == []  # the client has read the GOAWAY before
-            assert connection.leaving
+            assert connection.draining
             going_on.set()
             assert [piece async for piece in response.content] == [b"two"]
-        other = await client.connection("127.0.0.1", port)
+        other = await client.get_connection("127.0.0.1", port)
         assert other is not connection
         async with await other.request("POST", "/", CIMultiDict(Host="a"), b"three") as response:
             assert await anext(response.content) == b"three"
@@ -301,7 +301,7 @@ async def test_a_connection_that_is_asked_to_leave_ends_its_streams_first() -> N
 
 async def test_clients_of_grpc_get_the_refusal_of_the_router_as_a_status() -> None:
     async def refuse(request: web.BaseRequest) -> web.StreamResponse:
-        return refusal(request, 503, "service/web has no endpoint")
+        return error_response(request, 503, "service/web has no endpoint")
 
     async with listening(refuse) as (port, _), Channel("127.0.0.1", port, codec=Bytes()) as channel:
         with pytest.raises(GRPCError) as failed:
@@ -312,8 +312,8 @@ async def test_clients_of_grpc_get_the_refusal_of_the_router_as_a_status() -> No
 async def test_tls_offers_http2_and_a_new_certificate_has_clients_connect_again() -> None:
     now = datetime.datetime.now(datetime.UTC)
     authority = make_ca(now)
-    certificates = Certificates(context_of(*pair(authority, now, "other.test")))
-    first, second = (context_of(*pair(authority, now, "localhost")) for _ in range(2))
+    certificates = CertificateSelector(make_server_context(*pair(authority, now, "other.test")))
+    first, second = (make_server_context(*pair(authority, now, "localhost")) for _ in range(2))
     certificates.hosts = {"localhost": first}
     trusted = ssl.create_default_context(cadata=authority.certificate.decode())
     trusted.set_alpn_protocols(["h2"])
@@ -323,23 +323,23 @@ async def test_tls_offers_http2_and_a_new_certificate_has_clients_connect_again(
             assert [piece async for piece in response.content]
             return response.status
 
-    async with listening(backend, certificates.server) as (port, server):
+    async with listening(backend, certificates.default_context) as (port, server):
         loop = asyncio.get_running_loop()
         _, connection = await loop.create_connection(lambda: ClientConnection(5), "localhost", port, ssl=trusted)
-        server.renew({certificates.server, first})
+        server.drain_stale_tls_connections({certificates.default_context, first})
         assert await ask_for(connection) == 201
-        assert not connection.leaving
+        assert not connection.draining
         certificates.hosts = {"localhost": second}
-        server.renew({certificates.server, second})
+        server.drain_stale_tls_connections({certificates.default_context, second})
         assert await ask_for(connection) == 201
-        assert connection.leaving
+        assert connection.draining
         trusted.set_alpn_protocols(["http/1.1"])
         async with aiohttp.ClientSession() as session:
             assert (await session.get(f"https://localhost:{port}", ssl=trusted)).status == 201
 
 
-def pair(authority: Pair, now: datetime.datetime, host: str) -> tuple[bytes, bytes]:
-    made = make_serving(authority, now, [host])
+def pair(authority: CertKeyPair, now: datetime.datetime, host: str) -> tuple[bytes, bytes]:
+    made = make_serving_cert(authority, now, [host])
     return made.certificate, made.key
 
 

@@ -6,7 +6,7 @@ import aiohttp
 import pytest
 from aiohttp import web
 
-from orchestrator.forwarding.server import Server
+from orchestrator.forwarding.server import DualProtocolServer
 
 pytestmark = pytest.mark.real_loop
 
@@ -28,7 +28,7 @@ async def test_a_client_that_leaves_before_the_end_of_the_response_is_no_error(
         await response.write(b"late")
         return response
 
-    runner = web.ServerRunner(Server(handle), shutdown_timeout=0.1)
+    runner = web.ServerRunner(DualProtocolServer(handle), shutdown_timeout=0.1)
     await runner.setup()
     await web.TCPSite(runner, "127.0.0.1", 0).start()
     async with aiohttp.ClientSession() as session:

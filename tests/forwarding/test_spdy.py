@@ -8,9 +8,9 @@ import pytest
 
 from orchestrator.forwarding.spdy import (
     DICTIONARY,
-    Connection,
-    Data,
-    Pinged,
+    DataReceived,
+    PingReceived,
+    SpdyConnection,
     SpdyError,
     StreamOpened,
 )
@@ -30,7 +30,7 @@ def test_the_dictionary_is_that_of_the_protocol() -> None:
 
 
 def test_streams_open_with_their_headers_one_compression_for_all() -> None:
-    deflate, connection = zlib.compressobj(zdict=DICTIONARY), Connection()
+    deflate, connection = zlib.compressobj(zdict=DICTIONARY), SpdyConnection()
     first = connection.receive(syn_stream(1, {"streamType": "error", "port": "80"}, deflate))
     second = connection.receive(syn_stream(3, {"streamType": "data", "port": "80"}, deflate))
     assert first == [StreamOpened(1, {"streamtype": "error", "port": "80"}, False)]
@@ -38,31 +38,33 @@ def test_streams_open_with_their_headers_one_compression_for_all() -> None:
 
 
 def test_a_client_opens_streams_and_reads_the_replies() -> None:
-    client, server = Connection(), Connection()
+    client, server = SpdyConnection(), SpdyConnection()
     for stream in (1, 3):
-        opened = server.receive(client.open(stream, {"streamtype": f"channel {stream}"}))
+        opened = server.receive(client.syn_stream_frame(stream, {"streamtype": f"channel {stream}"}))
         assert opened == [StreamOpened(stream, {"streamtype": f"channel {stream}"}, False)]
-        assert client.receive(server.reply(stream) + server.data(stream, b"hello")) == [Data(stream, b"hello", False)]
+        assert client.receive(server.syn_reply_frame(stream) + server.data_frame(stream, b"hello")) == [
+            DataReceived(stream, b"hello", False)
+        ]
 
 
 def test_a_frame_may_come_byte_by_byte() -> None:
-    connection = Connection()
-    frame = Connection().data(5, b"hello", last=True)
+    connection = SpdyConnection()
+    frame = SpdyConnection().data_frame(5, b"hello", last=True)
     events = [event for byte in frame for event in connection.receive(bytes((byte,)))]
-    assert events == [Data(5, b"hello", True)]
+    assert events == [DataReceived(5, b"hello", True)]
 
 
 def test_a_ping_is_given_back_whole() -> None:
     ping = struct.pack(">HH", 0x8003, 6) + b"\0\0\0\4\0\0\0\7"
-    assert Connection().receive(ping) == [Pinged(ping)]
+    assert SpdyConnection().receive(ping) == [PingReceived(ping)]
 
 
 def test_another_version_is_refused() -> None:
     with pytest.raises(SpdyError, match="expected SPDY version 3, found 2"):
-        Connection().receive(struct.pack(">HH", 0x8002, 6) + b"\0\0\0\4\0\0\0\7")
+        SpdyConnection().receive(struct.pack(">HH", 0x8002, 6) + b"\0\0\0\4\0\0\0\7")
 
 
 def test_headers_that_are_no_zlib_are_refused() -> None:
     payload = struct.pack(">IIH", 1, 0, 0) + b"nonsense"
     with pytest.raises(SpdyError):
-        Connection().receive(struct.pack(">HH", 0x8003, 1) + b"\0" + len(payload).to_bytes(3, "big") + payload)
+        SpdyConnection().receive(struct.pack(">HH", 0x8003, 1) + b"\0" + len(payload).to_bytes(3, "big") + payload)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from multidict import CIMultiDict
 
-from orchestrator.gateway.cors import allowance, is_preflight, preflight
+from orchestrator.gateway.cors import cors_response_headers, is_preflight, preflight_response_headers
 
 CORS = {"allowOrigins": ["https://a.test", "https://*.b.test"], "allowMethods": ["GET", "PUT"], "maxAge": 60}
 
@@ -25,14 +25,16 @@ CORS = {"allowOrigins": ["https://a.test", "https://*.b.test"], "allowMethods": 
     ],
 )
 def test_only_pages_of_named_origins_may_use_a_response(origin: str, allowed: bool) -> None:
-    assert allowance(CORS, {"Origin": origin}).get("Access-Control-Allow-Origin") == (origin if allowed else None)
+    assert cors_response_headers(CORS, {"Origin": origin}).get("Access-Control-Allow-Origin") == (
+        origin if allowed else None
+    )
 
 
 def test_a_preflight_request_learns_what_is_allowed() -> None:
     asked = CIMultiDict({"origin": "https://a.test", "access-control-request-method": "PUT"})
     assert is_preflight("OPTIONS", asked)
     assert not is_preflight("GET", asked)
-    assert preflight(CORS, asked) == {
+    assert preflight_response_headers(CORS, asked) == {
         "Access-Control-Allow-Origin": "https://a.test",
         "Vary": "Origin",
         "Access-Control-Allow-Methods": "GET, PUT",
@@ -47,7 +49,7 @@ def test_wildcards_are_answered_with_what_was_asked_for() -> None:
         "Access-Control-Request-Method": "PUT",
         "Access-Control-Request-Headers": "x-one, x-two",
     }
-    answer = preflight(every, asked)
+    answer = preflight_response_headers(every, asked)
     assert answer["Access-Control-Allow-Origin"] == "https://a.test"
     assert answer["Access-Control-Allow-Methods"] == "PUT"
     assert answer["Access-Control-Allow-Headers"] == "x-one, x-two"

@@ -8,12 +8,12 @@ import pytest
 from multidict import CIMultiDict
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.gateway.attachment import Attached, attach, unresolved
-from orchestrator.gateway.entrance import objects, service_name
-from orchestrator.gateway.facts import Facts, Grants
-from orchestrator.gateway.filters import change_headers, redirect, rewrite
-from orchestrator.gateway.listeners import listeners_of
-from orchestrator.gateway.matching import Asked, Table, as_http, entries
+from orchestrator.gateway.attachment import RouteAttachment, attach_route, find_unresolved_backend
+from orchestrator.gateway.entrance import build_service_and_slices, service_name
+from orchestrator.gateway.facts import ClusterInfo, ReferenceGrants
+from orchestrator.gateway.filters import build_redirect, change_headers, rewrite_url
+from orchestrator.gateway.listeners import validate_listeners
+from orchestrator.gateway.matching import RequestAttributes, RouteTable, build_route_entries, grpc_match_to_http
 from orchestrator.gateway.status import gateway_status, route_status
 
 SERVICES = {"apps/web": [80], "apps/api": [80], "other/web": [80]}
@@ -21,7 +21,7 @@ LABELS = {"apps": {"team": "a"}, "other": {"team": "b"}}
 NOW = 1_767_225_600.0
 
 
-def facts(*grants: Object) -> Facts:
+def facts(*grants: Object) -> ClusterInfo:
     def service(namespace: str, name: str) -> Object | None:
         ports = SERVICES.get(f"{namespace}/{name}")
         return None if ports is None else {"spec": {"ports": [{"port": port} for port in ports]}}
@@ -29,7 +29,7 @@ def facts(*grants: Object) -> Facts:
     def secret(_: str, name: str) -> str:
         return "" if name == "good" else "it does not exist"
 
-    return Facts(Grants(grants), service, secret, lambda namespace: LABELS[namespace])
+    return ClusterInfo(ReferenceGrants(grants), service, secret, lambda namespace: LABELS[namespace])
 
 
 def grant(kind: str, to: str) -> Object:
@@ -58,18 +58,18 @@ def to(name: str, **more: Any) -> Object:
     return {"backendRefs": [{"name": name, "port": 80}], **matches}
 
 
-def joined(of: Object, into: Object, parent: Object | None = None, known: Facts | None = None) -> Attached:
+def joined(of: Object, into: Object, parent: Object | None = None, known: ClusterInfo | None = None) -> RouteAttachment:
     known = known or facts()
-    return attach(of, parent or {"name": "front"}, into, listeners_of(into, known), known)
+    return attach_route(of, parent or {"name": "front"}, into, validate_listeners(into, known), known)
 
 
 def conditions(found: list[Object]) -> dict[str, tuple[str, str]]:
     return {one["type"]: (one["status"], one["reason"]) for one in found}
 
 
-def reasons(into: Object, known: Facts | None = None) -> dict[str, tuple[str, str]]:
+def reasons(into: Object, known: ClusterInfo | None = None) -> dict[str, tuple[str, str]]:
     """The conditions of the first listener."""
-    status = gateway_status(into, listeners_of(into, known or facts()), {}, ["10.0.0.1"], NOW)
+    status = gateway_status(into, validate_listeners(into, known or facts()), {}, ["10.0.0.1"], NOW)
     return conditions(status["listeners"][0]["conditions"])
 
 
@@ -116,7 +116,7 @@ def test_two_listeners_of_a_port_need_different_hostnames(other: Object, reason:
 def test_a_gateway_is_accepted_while_one_listener_is() -> None:
     def of(*listeners: Object, **spec: Any) -> dict[str, tuple[str, str]]:
         one = gateway(*listeners, **spec)
-        return conditions(gateway_status(one, listeners_of(one, facts()), {}, ["10.0.0.1"], NOW)["conditions"])
+        return conditions(gateway_status(one, validate_listeners(one, facts()), {}, ["10.0.0.1"], NOW)["conditions"])
 
     bad = listener("bad", 90, "TCP")
     assert of(listener()) == {"Accepted": ("True", "Accepted"), "Programmed": ("True", "Programmed")}
@@ -127,11 +127,11 @@ def test_a_gateway_is_accepted_while_one_listener_is() -> None:
 
 def test_a_gateway_in_a_cluster_with_two_ip_families_has_an_address_of_each() -> None:
     front = {"apiVersion": "gateway.networking.k8s.io/v1", **gateway(listener())}
-    service, slices = objects(front, ["10.0.0.1", "fd00::1"], {80: (4001, 4002)})
+    service, slices = build_service_and_slices(front, ["10.0.0.1", "fd00::1"], {80: (4001, 4002)})
     assert service["spec"]["ipFamilyPolicy"] == "PreferDualStack"
     found = [(one["metadata"]["name"], one["addressType"], one["ports"][0]["port"]) for one in slices]
     assert found == [("front-podium", "IPv4", 4001), ("front-podium-2", "IPv6", 4002)]
-    status = gateway_status(front, listeners_of(front, facts()), {}, ["10.96.0.7", "fd00:10:96::7"], NOW)
+    status = gateway_status(front, validate_listeners(front, facts()), {}, ["10.96.0.7", "fd00:10:96::7"], NOW)
     assert [one["value"] for one in status["addresses"]] == ["10.96.0.7", "fd00:10:96::7"]
 
 
@@ -184,20 +184,20 @@ def test_hostnames_in_common(listens: str, stated: tuple[str, ...], common: list
 )
 def test_a_route_says_which_backend_is_wrong(backend: Object, reason: str | None) -> None:
     one = route({"backendRefs": [backend]})
-    fault = unresolved(one, facts())
+    fault = find_unresolved_backend(one, facts())
     assert (fault and fault.reason) == reason
-    status = route_status(one, [Attached({"name": "front"}, (), None)], fault, NOW)
+    status = route_status(one, [RouteAttachment({"name": "front"}, (), None)], fault, NOW)
     assert conditions(status["parents"][0]["conditions"])["ResolvedRefs"][1] == (reason or "ResolvedRefs")
-    assert unresolved(one, facts(grant("HTTPRoute", "Service"))) is None or reason != "RefNotPermitted"
+    assert find_unresolved_backend(one, facts(grant("HTTPRoute", "Service"))) is None or reason != "RefNotPermitted"
 
 
-def served(table: Table, path: str = "/", host: str = "a.test", method: str = "GET", **headers: str) -> str | None:
+def served(table: RouteTable, path: str = "/", host: str = "a.test", method: str = "GET", **headers: str) -> str | None:
     """The name of the Service for a request."""
     texts = CIMultiDict({name.replace("_", "-"): value for name, value in headers.items()})
     found = table.find(
-        Asked(host, path.partition("?")[0], method, texts, dict([("q", path[-1])] if "?" in path else []))
+        RequestAttributes(host, path.partition("?")[0], method, texts, dict([("q", path[-1])] if "?" in path else []))
     )
-    share = found and found.rule.choose(0.5)
+    share = found and found.rule.choose_backend(0.5)
     return share.backend.service if share and share.backend else None
 
 
@@ -216,7 +216,7 @@ def test_the_most_specific_match_serves_a_request() -> None:
         to("query", queryParams=[{"name": "q", "value": "1"}]),
         to("pattern", **path("RegularExpression", "/x[0-9]+")),
     )
-    table = Table({"": entries(one, ("",), facts())})
+    table = RouteTable({"": build_route_entries(one, ("",), facts())})
     assert served(table, "/a") == "exact"
     assert served(table, "/a/b/c") == "long"
     assert served(table, "/a/bc") == "web"
@@ -229,7 +229,12 @@ def test_the_most_specific_match_serves_a_request() -> None:
 
 def test_the_listener_with_the_most_specific_hostname_decides_alone() -> None:
     everywhere, special = route(to("web")), route(to("api", **path("Exact", "/only")), name="special")
-    table = Table({"": entries(everywhere, ("",), facts()), "*.test": entries(special, ("*.test",), facts())})
+    table = RouteTable(
+        {
+            "": build_route_entries(everywhere, ("",), facts()),
+            "*.test": build_route_entries(special, ("*.test",), facts()),
+        }
+    )
     assert served(table, "/only") == "api"
     assert served(table, "/") is None
     assert served(table, "/", host="b.org") == "web"
@@ -238,11 +243,11 @@ def test_the_listener_with_the_most_specific_hostname_decides_alone() -> None:
 def test_requests_are_shared_by_weight_and_fail_for_a_missing_backend() -> None:
     shares = [("web", 3), ("gone", 1), ("api", 0)]
     refs = [{"name": name, "port": 80, "weight": weight} for name, weight in shares]
-    [entry] = entries(route({"backendRefs": refs}), ("",), facts())
-    chosen = [entry.rule.choose(point / 100) for point in range(100)]
+    [entry] = build_route_entries(route({"backendRefs": refs}), ("",), facts())
+    chosen = [entry.rule.choose_backend(point / 100) for point in range(100)]
     names = [one.backend.service if one and one.backend else None for one in chosen]
     assert (names.count("web"), names.count(None), names.count("api")) == (75, 25, 0)
-    assert entries(route({}), ("",), facts())[0].rule.choose(0.0) is None
+    assert build_route_entries(route({}), ("",), facts())[0].rule.choose_backend(0.0) is None
 
 
 @pytest.mark.parametrize(
@@ -256,13 +261,15 @@ def test_requests_are_shared_by_weight_and_fail_for_a_missing_backend() -> None:
     ],
 )
 def test_a_redirect_keeps_what_it_does_not_name(wanted: Object, location: str) -> None:
-    found = redirect([{"type": "RequestRedirect", "requestRedirect": wanted}], "http", 8080, "a.test", "/a/b?q=1", "/a")
+    found = build_redirect(
+        [{"type": "RequestRedirect", "requestRedirect": wanted}], "http", 8080, "a.test", "/a/b?q=1", "/a"
+    )
     assert found == (302, location)
 
 
 def test_a_path_and_headers_are_rewritten() -> None:
     path = {"type": "ReplacePrefixMatch", "replacePrefixMatch": "/new"}
-    found = rewrite([{"type": "URLRewrite", "urlRewrite": {"hostname": "b.test", "path": path}}], "/a", "/a")
+    found = rewrite_url([{"type": "URLRewrite", "urlRewrite": {"hostname": "b.test", "path": path}}], "/a", "/a")
     assert found == ("/new", "b.test")
     headers = CIMultiDict({"One": "1", "Two": "2", "Gone": "x"})
     change = {"set": [{"name": "one", "value": "9"}], "add": [{"name": "two", "value": "3"}], "remove": ["gone"]}
@@ -290,14 +297,14 @@ def test_long_gateways_have_services_with_names_of_their_own() -> None:
     ],
 )
 def test_the_method_of_a_grpc_route_is_a_path(method: Object | None, path: tuple[str, str]) -> None:
-    found = as_http({} if method is None else {"method": method})["path"]
+    found = grpc_match_to_http({} if method is None else {"method": method})["path"]
     assert (found["type"], found["value"]) == path
 
 
 def test_a_listener_allows_the_routes_of_its_protocol() -> None:
     known = facts()._replace(kinds=("HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute"))
     passed = listener(protocol="TLS", tls={"mode": "Passthrough"})
-    found = [listeners_of(gateway(one), known)[0].kinds for one in (listener(), passed, listener(protocol="TCP"))]
+    found = [validate_listeners(gateway(one), known)[0].kinds for one in (listener(), passed, listener(protocol="TCP"))]
     assert found == [("HTTPRoute", "GRPCRoute"), ("TLSRoute",), ("TCPRoute",)]
-    mixed = listeners_of(gateway(passed, listener("b", protocol="TLS", **tls("good"))), known)
+    mixed = validate_listeners(gateway(passed, listener("b", protocol="TLS", **tls("good"))), known)
     assert [one.unaccepted and one.unaccepted.reason for one in mixed] == ["ProtocolConflict"] * 2

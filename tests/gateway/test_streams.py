@@ -10,9 +10,9 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from orchestrator.apiserver.certs import make_ca, make_serving
-from orchestrator.gateway.streams import Streams, host_of_hello
-from orchestrator.ingress.certificates import Certificates, context_of
+from orchestrator.apiserver.certs import make_ca, make_serving_cert
+from orchestrator.gateway.streams import StreamProxyServer, parse_sni_host
+from orchestrator.ingress.certificates import CertificateSelector, make_server_context
 from orchestrator.proxy.portals import Endpoint
 
 pytestmark = pytest.mark.real_loop
@@ -30,11 +30,11 @@ def hello(host: str | None) -> bytes:
 
 
 def test_the_first_message_of_tls_names_the_host() -> None:
-    assert host_of_hello(hello("Shop.test")) == "shop.test"
-    assert host_of_hello(hello(None)) == ""
-    assert host_of_hello(hello("shop.test")[:40]) is None
+    assert parse_sni_host(hello("Shop.test")) == "shop.test"
+    assert parse_sni_host(hello(None)) == ""
+    assert parse_sni_host(hello("shop.test")[:40]) is None
     with pytest.raises(ValueError, match="TLS"):
-        host_of_hello(b"GET / HTTP/1.1\r\n\r\n")
+        parse_sni_host(b"GET / HTTP/1.1\r\n\r\n")
 
 
 @asynccontextmanager
@@ -61,8 +61,8 @@ async def ask(port: int, tls: ssl.SSLContext | None = None) -> bytes:
 async def test_a_connection_reaches_the_backend_of_its_host(ended_by: str) -> None:
     now = datetime.datetime.now(datetime.UTC)
     authority = make_ca(now)
-    made = make_serving(authority, now, ["shop.test"])
-    server = context_of(made.certificate, made.key)
+    made = make_serving_cert(authority, now, ["shop.test"])
+    server = make_server_context(made.certificate, made.key)
     client = None if ended_by == "nobody" else ssl.create_default_context(cadata=authority.certificate.decode())
     asked: list[str] = []
     async with echo(server if ended_by == "backend" else None) as endpoint:
@@ -71,8 +71,8 @@ async def test_a_connection_reaches_the_backend_of_its_host(ended_by: str) -> No
             asked.append(host)
             return [Endpoint("127.0.0.1", 1), endpoint]
 
-        tls = Certificates(server).server if ended_by == "gateway" else None
-        streams = Streams(choose, named=ended_by == "backend", tls=tls)
+        tls = CertificateSelector(server).default_context if ended_by == "gateway" else None
+        streams = StreamProxyServer(choose, passthrough=ended_by == "backend", tls=tls)
         port = await streams.open("127.0.0.1")
         assert await ask(port, client) == b"echo hello\n"
         await streams.close()
@@ -80,7 +80,7 @@ async def test_a_connection_reaches_the_backend_of_its_host(ended_by: str) -> No
 
 
 async def test_a_connection_without_an_endpoint_is_reset() -> None:
-    streams = Streams(lambda host: [], named=False, tls=None)
+    streams = StreamProxyServer(lambda host: [], passthrough=False, tls=None)
     port = await streams.open("127.0.0.1")
     with pytest.raises(ConnectionResetError):
         await ask(port)

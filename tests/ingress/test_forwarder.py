@@ -12,8 +12,8 @@ import aiohttp
 import pytest
 from aiohttp import web
 
-from orchestrator.ingress.forwarder import Changes, Forwarder
-from orchestrator.ingress.mirroring import Mirror
+from orchestrator.ingress.forwarder import Forwarder, ForwardingChanges
+from orchestrator.ingress.mirroring import MirrorTarget
 from orchestrator.proxy.portals import Endpoint
 
 pytestmark = pytest.mark.real_loop
@@ -138,8 +138,8 @@ async def test_a_mirror_gets_the_same_request_and_its_answer_is_ignored() -> Non
 
     async with server(backend) as port, server(mirror) as second:
         forwarder = Forwarder()
-        mirrors = [Mirror(Endpoint("127.0.0.1", second), http2=False)]
-        changes = Changes("/new?q=1", lambda headers: None, lambda headers: None, mirrors=mirrors)
+        mirrors = [MirrorTarget(Endpoint("127.0.0.1", second), http2=False)]
+        changes = ForwardingChanges("/new?q=1", lambda headers: None, lambda headers: None, mirrors=mirrors)
 
         async def handle(request: web.BaseRequest) -> web.StreamResponse:
             return await forwarder.forward(request, iter([Endpoint("127.0.0.1", port)]), changes)

@@ -9,8 +9,8 @@ import pytest
 from actors import Ref, child
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import INGRESSCLASSES
-from orchestrator.client.recorder import Recorder
-from orchestrator.ingress.router import CLASS, DEFAULT, Router
+from orchestrator.client.recorder import EventRecorder
+from orchestrator.ingress.router import DEFAULT_CLASS_ANNOTATION, INGRESS_CLASS, IngressRouter
 from tests.controllers.control_plane import start_control_plane
 
 
@@ -21,9 +21,11 @@ async def test_the_class_is_the_default_unless_another_one_is(other: str, own: s
         async def spawn(factory: Callable[[], Any], name: str) -> Ref[Any]:
             return await s.system.spawn(child(factory), name=name)
 
-        metadata = {"name": "nginx", "annotations": {DEFAULT: other}}
+        metadata = {"name": "nginx", "annotations": {DEFAULT_CLASS_ANNOTATION: other}}
         await s.client.create(INGRESSCLASSES, {"metadata": metadata, "spec": {"controller": "k8s.io/ingress-nginx"}})
-        parts = (s.client, Informers(s.client, spawn), Recorder(s.system.ref("events")))
-        await spawn(partial(Router, *parts, ["127.0.0.1"], lambda: (b"", b"")), "router")
+        parts = (s.client, Informers(s.client, spawn), EventRecorder(s.system.ref("events")))
+        await spawn(partial(IngressRouter, *parts, ["127.0.0.1"], lambda: (b"", b"")), "router")
         await s.settle()
-        assert (await s.client.get(INGRESSCLASSES, CLASS))["metadata"]["annotations"] == {DEFAULT: own}
+        assert (await s.client.get(INGRESSCLASSES, INGRESS_CLASS))["metadata"]["annotations"] == {
+            DEFAULT_CLASS_ANNOTATION: own
+        }

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from orchestrator.ingress.backends import in_family
-from orchestrator.ingress.router import first_of_each
-from orchestrator.ingress.table import Backend, build, host_of
+from orchestrator.ingress.backends import endpoints_of_first_family
+from orchestrator.ingress.router import first_address_per_family
+from orchestrator.ingress.table import ServiceBackend, build_table, parse_host_header
 
 
 def ingress(name: str = "web", created: str = "2026-01-01T00:00:00Z", **spec: Any) -> dict[str, Any]:
@@ -41,12 +41,12 @@ def rule(host: str, *paths: tuple[str, str, str]) -> dict[str, Any]:
     ],
 )
 def test_paths_match_as_the_documentation_of_ingress_says(type: str, path: str, asked: str, matches: bool) -> None:
-    found = build([ingress(rules=[rule("", (path, type, "web"))])]).find("example.com", asked)
+    found = build_table([ingress(rules=[rule("", (path, type, "web"))])]).find("example.com", asked)
     assert (found is not None) == matches
 
 
 def test_the_longest_path_wins_and_an_exact_one_before_a_prefix() -> None:
-    table = build(
+    table = build_table(
         [ingress(rules=[rule("a.test", ("/", "Prefix", "all"), ("/v1", "Prefix", "v1"), ("/v1", "Exact", "x"))])]
     )
     found = [table.find("a.test", path) for path in ("/", "/v1", "/v1/pods")]
@@ -59,21 +59,21 @@ def test_a_host_is_more_specific_than_a_wildcard() -> None:
         rule("*.a.test", ("/", "Prefix", "some")),
         rule("b.a.test", ("/", "Prefix", "b")),
     ]
-    table = build([ingress(rules=hosts)])
+    table = build_table([ingress(rules=hosts)])
     asked = ("b.a.test", "c.a.test", "d.c.a.test", "a.test")
     assert [found.service for host in asked if (found := table.find(host, "/"))] == ["b", "some", "any", "any"]
 
 
 def test_the_default_backend_serves_what_no_rule_does() -> None:
-    table = build([ingress(defaultBackend=to("rest", "http"), rules=[rule("a.test", ("/api", "Prefix", "api"))])])
-    assert table.find("a.test", "/other") == table.find("b.test", "/") == Backend("shop", "rest", "http")
-    assert build([ingress(rules=[rule("a.test", ("/api", "Prefix", "api"))])]).find("b.test", "/api") is None
+    table = build_table([ingress(defaultBackend=to("rest", "http"), rules=[rule("a.test", ("/api", "Prefix", "api"))])])
+    assert table.find("a.test", "/other") == table.find("b.test", "/") == ServiceBackend("shop", "rest", "http")
+    assert build_table([ingress(rules=[rule("a.test", ("/api", "Prefix", "api"))])]).find("b.test", "/api") is None
 
 
 def test_of_two_equal_rules_the_older_ingress_wins() -> None:
     new = ingress("a", "2026-02-02T00:00:00Z", rules=[rule("a.test", ("/", "Prefix", "new"))])
     old = ingress("b", "2026-01-01T00:00:00Z", rules=[rule("a.test", ("/", "Prefix", "old"))])
-    found = build([new, old]).find("a.test", "/")
+    found = build_table([new, old]).find("a.test", "/")
     assert found is not None
     assert found.service == "old"
 
@@ -82,13 +82,13 @@ def test_of_two_equal_rules_the_older_ingress_wins() -> None:
     ("header", "host"), [("A.test:8080", "a.test"), ("a.test.", "a.test"), ("[::1]:80", "::1"), ("", "")]
 )
 def test_the_host_has_no_port(header: str, host: str) -> None:
-    assert host_of(header) == host
+    assert parse_host_header(header) == host
 
 
 def test_the_annotation_of_ingress_nginx_names_backends_of_grpc() -> None:
     asked = ingress(rules=[rule("a.test", ("/", "Prefix", "api"))])
     asked["metadata"]["annotations"] = {"nginx.ingress.kubernetes.io/backend-protocol": "GRPC"}
-    assert build([asked]).find("a.test", "/x") == Backend("shop", "api", 80, http2=True)
+    assert build_table([asked]).find("a.test", "/x") == ServiceBackend("shop", "api", 80, http2=True)
 
 
 def test_a_backend_is_reached_by_the_first_ip_family_that_has_endpoints() -> None:
@@ -96,10 +96,10 @@ def test_a_backend_is_reached_by_the_first_ip_family_that_has_endpoints() -> Non
         {"addressType": family, "ports": [{"port": 80}], "endpoints": [{"addresses": [address]}]}
         for family, address in (("IPv4", "10.0.0.1"), ("IPv6", "fd00::1"))
     ]
-    assert [one.address for one in in_family(["IPv6", "IPv4"], slices, "")] == ["fd00::1"]
-    assert [one.address for one in in_family(["IPv4", "IPv6"], slices[1:], "")] == ["fd00::1"]
+    assert [one.address for one in endpoints_of_first_family(["IPv6", "IPv4"], slices, "")] == ["fd00::1"]
+    assert [one.address for one in endpoints_of_first_family(["IPv4", "IPv6"], slices[1:], "")] == ["fd00::1"]
 
 
 def test_the_status_names_an_address_of_each_ip_family() -> None:
-    assert first_of_each(["127.0.0.1", "10.0.0.1", "::1", "fd00::1"]) == ["127.0.0.1", "::1"]
-    assert first_of_each(["127.0.0.1", "10.0.0.1"]) == ["127.0.0.1"]
+    assert first_address_per_family(["127.0.0.1", "10.0.0.1", "::1", "fd00::1"]) == ["127.0.0.1", "::1"]
+    assert first_address_per_family(["127.0.0.1", "10.0.0.1"]) == ["127.0.0.1"]

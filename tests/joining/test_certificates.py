@@ -8,26 +8,30 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.apiserver.certs import make_ca, make_client
-from orchestrator.apiserver.signing import kubelet_of, sign_spec
-from orchestrator.cli.joining_roles import needed_objects
-from orchestrator.client.joining import JOINING
+from orchestrator.apiserver.certs import make_ca, make_client_cert
+from orchestrator.apiserver.signing import requested_kubelet_user, sign_spec
+from orchestrator.cli.joining_roles import build_joining_rbac_objects
+from orchestrator.client.joining import JOINING_GROUP
 from orchestrator.client.kinds import Kind
 from orchestrator.client.protocol import Identity
-from orchestrator.joining.certificates import decision, new_certificate
+from orchestrator.joining.certificates import issued_certificate, request_certificate
 from orchestrator.joining.errors import JoinError
-from orchestrator.joining.renewal import Renewal, renewal_time
+from orchestrator.joining.renewal import CertificateRenewer, renewal_time
 from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
 
 NOW = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
 CA = make_ca(NOW)
-JOINER = Identity("system:bootstrap:abcdef", ("system:bootstrappers", JOINING, "system:authenticated"), remote=True)
+JOINER = Identity(
+    "system:bootstrap:abcdef", ("system:bootstrappers", JOINING_GROUP, "system:authenticated"), remote=True
+)
 NODE = Identity("system:node:other", ("system:nodes", "system:authenticated"), remote=True)
-signed = partial(start_control_plane, "certificate-signing", sign=partial(sign_spec, CA), kubelet_of=kubelet_of)
+signed = partial(
+    start_control_plane, "certificate-signing", sign=partial(sign_spec, CA), kubelet_of=requested_kubelet_user
+)
 
 
 async def permit(s: ControlPlaneHarness, *, approved: bool = True) -> None:
-    for path, obj in needed_objects():
+    for path, obj in build_joining_rbac_objects():
         if obj["metadata"]["name"] == "podium:joining-nodes-approved" and not approved:
             continue
         await s.client.create(Kind("rbac.authorization.k8s.io", "v1", path.rpartition("/")[2], obj["kind"], False), obj)
@@ -43,7 +47,7 @@ async def test_a_token_is_enough_for_the_first_certificate_and_that_for_the_next
     async with signed() as s:
         await permit(s)
         for who in (JOINER, NODE):
-            made = await new_certificate(s.client_of(who), "other", s.system.clock)
+            made = await request_certificate(s.client_of(who), "other", s.system.clock)
             assert user_of(made.certificate) == "CN=system:node:other,O=system:nodes"
 
 
@@ -51,14 +55,14 @@ async def test_without_permission_the_request_names_the_command_that_approves_it
     async with signed() as s:
         await permit(s, approved=False)
         with pytest.raises(JoinError, match="kubectl certificate approve node-third-"):
-            await new_certificate(s.client_of(JOINER), "third", s.system.clock)
+            await request_certificate(s.client_of(JOINER), "third", s.system.clock)
 
 
 def test_a_denied_request_says_why() -> None:
     denied = {"status": {"conditions": [{"type": "Denied", "message": "not this one"}]}}
     with pytest.raises(JoinError, match="csr-1 was denied: not this one"):
-        decision(denied, "csr-1")
-    assert decision({"status": {}}, "csr-1") == b""
+        issued_certificate(denied, "csr-1")
+    assert issued_certificate({"status": {}}, "csr-1") == b""
 
 
 class Connections:
@@ -75,14 +79,14 @@ async def test_a_certificate_is_renewed_after_most_of_its_time(tmp_path: Path) -
     async with signed() as s:
         await permit(s)
         now = datetime.datetime.fromtimestamp(s.system.clock.time(), datetime.UTC)
-        held = make_client(CA, now, NODE.user, ["system:nodes"])
+        held = make_client_cert(CA, now, NODE.user, ["system:nodes"])
         held.save(tmp_path, "node")
         days = (renewal_time(held.certificate) - now.timestamp()) / 86400
         assert 250 < days < 260
         connections = Connections()
-        await s.system.spawn(lambda: Renewal(s.client_of(NODE), connections, tmp_path, "other"))  # type: ignore[arg-type]
+        await s.system.spawn(lambda: CertificateRenewer(s.client_of(NODE), connections, tmp_path, "other"))  # type: ignore[arg-type]
         await s.settle(10.0)
         assert connections.certificates == []
-        make_client(CA, now - datetime.timedelta(days=300), NODE.user, ["system:nodes"]).save(tmp_path, "node")
+        make_client_cert(CA, now - datetime.timedelta(days=300), NODE.user, ["system:nodes"]).save(tmp_path, "node")
         await s.settle(3610.0)
         assert connections.certificates == [(tmp_path / "node.crt").read_bytes()]

@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.apiserver.certs import Pair, make_ca, make_serving, server_context
-from orchestrator.client.joining import Cluster, hash_of
-from orchestrator.joining.discovery import check_clock, discover, discover_first
+from orchestrator.apiserver.certs import CertKeyPair, make_ca, make_serving_cert, server_context
+from orchestrator.client.joining import ClusterInfo, compute_ca_hash
+from orchestrator.joining.discovery import check_clock, discover_cluster, discover_first
 from orchestrator.joining.errors import JoinError
 
 NOW = datetime.datetime.now(datetime.UTC)
@@ -25,7 +25,7 @@ AUTHORITY = CA.certificate.decode()
 
 @contextmanager
 def server(
-    folder: Path, body: object, hosts: tuple[str, ...] = ("127.0.0.1",), ca: Pair = CA, behind: float = 0.0
+    folder: Path, body: object, hosts: tuple[str, ...] = ("127.0.0.1",), ca: CertKeyPair = CA, behind: float = 0.0
 ) -> Iterator[str]:
     """``behind`` is by how many seconds its clock is."""
 
@@ -43,7 +43,7 @@ def server(
             return None
 
     listening = HTTPServer(("127.0.0.1", 0), Handler)
-    context = server_context(make_serving(ca, NOW, list(hosts)), ca, folder)
+    context = server_context(make_serving_cert(ca, NOW, list(hosts)), ca, folder)
     listening.socket = context.wrap_socket(listening.socket, server_side=True)
     thread = threading.Thread(target=listening.serve_forever, kwargs={"poll_interval": 0.01})
     thread.start()
@@ -55,47 +55,50 @@ def server(
         listening.server_close()
 
 
-def cluster(url: str = "https://10.0.0.1:6443") -> Cluster:
-    return Cluster(AUTHORITY, url, "10.96.0.0/12", "cluster.local", "0.1.0")
+def cluster(url: str = "https://10.0.0.1:6443") -> ClusterInfo:
+    return ClusterInfo(AUTHORITY, url, "10.96.0.0/12", "cluster.local", "0.1.0")
 
 
 def test_the_right_hash_opens_the_facts(tmp_path: Path) -> None:
-    with server(tmp_path, cluster().document()) as url:
-        assert discover(url, hash_of(AUTHORITY)) == cluster()
+    with server(tmp_path, cluster().to_document()) as url:
+        assert discover_cluster(url, compute_ca_hash(AUTHORITY)) == cluster()
 
 
 def test_another_authority_is_refused_by_its_hash(tmp_path: Path) -> None:
-    with server(tmp_path, cluster().document()) as url, pytest.raises(JoinError, match=f"{hash_of(AUTHORITY)}, expec"):
-        discover(url, "sha256:" + "0" * 64)
+    with (
+        server(tmp_path, cluster().to_document()) as url,
+        pytest.raises(JoinError, match=f"{compute_ca_hash(AUTHORITY)}, expec"),
+    ):
+        discover_cluster(url, "sha256:" + "0" * 64)
 
 
 def test_a_server_that_only_repeats_the_document_is_refused(tmp_path: Path) -> None:
     with (
-        server(tmp_path, cluster().document(), ca=make_ca(NOW)) as url,
+        server(tmp_path, cluster().to_document(), ca=make_ca(NOW)) as url,
         pytest.raises(JoinError, match="not signed by the authority"),
     ):
-        discover(url, hash_of(AUTHORITY))
+        discover_cluster(url, compute_ca_hash(AUTHORITY))
 
 
 def test_a_certificate_for_other_addresses_names_the_option(tmp_path: Path) -> None:
     with (
-        server(tmp_path, cluster().document(), hosts=("10.0.0.1",)) as url,
+        server(tmp_path, cluster().to_document(), hosts=("10.0.0.1",)) as url,
         pytest.raises(JoinError, match="start the cluster with --tls-san"),
     ):
-        discover(url, hash_of(AUTHORITY))
+        discover_cluster(url, compute_ca_hash(AUTHORITY))
 
 
 def test_an_older_server_is_told_from_a_wrong_hash(tmp_path: Path) -> None:
     with server(tmp_path, {"kind": "Status", "code": 404}) as url, pytest.raises(JoinError, match="update it first"):
-        discover(url, hash_of(AUTHORITY))
+        discover_cluster(url, compute_ca_hash(AUTHORITY))
 
 
 def test_a_clock_that_is_off_is_named_before_certificates_fail(tmp_path: Path) -> None:
     with (
-        server(tmp_path, cluster().document(), behind=7200) as url,
+        server(tmp_path, cluster().to_document(), behind=7200) as url,
         pytest.raises(JoinError, match="120 minutes ahead of the server's"),
     ):
-        discover(url, hash_of(AUTHORITY))
+        discover_cluster(url, compute_ca_hash(AUTHORITY))
     with pytest.raises(JoinError, match="10 minutes behind"):
         check_clock(600.0)
     check_clock(-299.0)
@@ -105,7 +108,7 @@ def test_a_server_that_is_down_is_named(tmp_path: Path) -> None:
     with server(tmp_path, {}) as url:
         pass
     with pytest.raises(JoinError, match="does not answer"):
-        discover(url, hash_of(AUTHORITY))
+        discover_cluster(url, compute_ca_hash(AUTHORITY))
 
 
 def test_the_hash_is_the_one_of_openssl(tmp_path: Path) -> None:
@@ -114,15 +117,15 @@ def test_the_hash_is_the_one_of_openssl(tmp_path: Path) -> None:
 
     pipe = subprocess.run(["openssl", "x509", "-pubkey", "-noout"], input=CA.certificate, capture_output=True)
     der = ssl.PEM_cert_to_DER_cert(pipe.stdout.decode().replace("PUBLIC KEY", "CERTIFICATE"))
-    assert hash_of(AUTHORITY) == f"sha256:{hashlib.sha256(der).hexdigest()}"
+    assert compute_ca_hash(AUTHORITY) == f"sha256:{hashlib.sha256(der).hexdigest()}"
 
 
 def test_the_next_server_is_asked_when_one_is_gone(tmp_path: Path) -> None:
     with server(tmp_path, {}) as gone:
         pass
-    with server(tmp_path, cluster().document()) as url:
-        assert discover_first([gone, url], hash_of(AUTHORITY)) == (url, cluster())
+    with server(tmp_path, cluster().to_document()) as url:
+        assert discover_first([gone, url], compute_ca_hash(AUTHORITY)) == (url, cluster())
         with pytest.raises(JoinError, match="is not the cluster of this command"):
             discover_first([url, gone], "sha256:" + "0" * 64)
     with pytest.raises(JoinError, match=f"{gone} does not answer.*; {url} does not answer"):
-        discover_first([gone, url], hash_of(AUTHORITY))
+        discover_first([gone, url], compute_ca_hash(AUTHORITY))

@@ -9,13 +9,13 @@ from typing import Self
 
 from actors import LoopClock
 from orchestrator.client.protocol import Identity
-from orchestrator.client.recorder import Recorder
-from orchestrator.kubelet.heartbeats import Heartbeats
+from orchestrator.client.recorder import EventRecorder
+from orchestrator.kubelet.heartbeats import HeartbeatScheduler
 from orchestrator.kubelet.kubelet import Kubelet
-from orchestrator.kubelet.materials import BareMaterials
+from orchestrator.kubelet.materials import MinimalVolumeManager
 from orchestrator.kubelet.node import NodeConfig
 from orchestrator.kubelet.prober import SimulatedProber
-from orchestrator.kubelet.registrations import Registrations
+from orchestrator.kubelet.registrations import RegistrationLimiter
 from orchestrator.kubelet.runtime.behaviour import Behaviours, Rule
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
 from tests.harness import FakeApiHarness
@@ -45,10 +45,10 @@ class KubeletHarness(FakeApiHarness):
             config or NodeConfig("node-1"),
             self.runtime,
             prober or SimulatedProber(self.runtime),
-            materials or BareMaterials(),
-            Recorder(None),
-            Registrations(),
-            Heartbeats(self.clock),
+            materials or MinimalVolumeManager(),
+            EventRecorder(None),
+            RegistrationLimiter(),
+            HeartbeatScheduler(self.clock),
             clock,
             name="kubelet",
         )

@@ -6,9 +6,9 @@ from typing import Any
 
 from orchestrator.apimachinery.encoded import encode
 from orchestrator.apimachinery.timestamps import rfc3339
-from orchestrator.kubelet.observed import Observed
+from orchestrator.kubelet.observed import ObservedPod
 from orchestrator.kubelet.pod import Pod, decode_pod
-from orchestrator.kubelet.runtime.runtime import Container, Sandbox, State
+from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer, Sandbox
 
 NOW = 1_800_000_000.0
 UID = "11111111-2222-4333-8444-555555555555"
@@ -50,16 +50,18 @@ def deleted(obj: dict[str, Any], grace: int = 30) -> dict[str, Any]:
     return obj
 
 
-def running(name: str = "app", *, attempt: int = 0, image: str = "nginx:1", since: float = NOW) -> Container:
-    return Container(f"{name}-{attempt}", UID, name, attempt, image, "sha", State.RUNNING, since, since)
+def running(name: str = "app", *, attempt: int = 0, image: str = "nginx:1", since: float = NOW) -> RuntimeContainer:
+    return RuntimeContainer(f"{name}-{attempt}", UID, name, attempt, image, "sha", RunState.RUNNING, since, since)
 
 
-def exited(name: str = "app", code: int = 1, *, attempt: int = 0, image: str = "nginx:1", at: float = NOW) -> Container:
-    return Container(f"{name}-{attempt}", UID, name, attempt, image, "sha", State.EXITED, at, at, at, code)
+def exited(
+    name: str = "app", code: int = 1, *, attempt: int = 0, image: str = "nginx:1", at: float = NOW
+) -> RuntimeContainer:
+    return RuntimeContainer(f"{name}-{attempt}", UID, name, attempt, image, "sha", RunState.EXITED, at, at, at, code)
 
 
-def observed(*containers: Container, sandbox: Sandbox | None = SANDBOX, **fields: Any) -> Observed:
-    found = Observed(start_time=NOW, sandbox=sandbox, volumes_ready=True, **fields)
+def observed(*containers: RuntimeContainer, sandbox: Sandbox | None = SANDBOX, **fields: Any) -> ObservedPod:
+    found = ObservedPod(start_time=NOW, sandbox=sandbox, volumes_ready=True, **fields)
     for one in containers:
         if one.name in found.containers:
             found.former[one.name] = found.containers[one.name]

@@ -15,13 +15,13 @@ import pytest
 
 from orchestrator.kubelet.runtime.errors import ExecTimeout, ImageFailure, RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import (
-    Container,
     ContainerConfig,
     LogOptions,
+    RunState,
     Runtime,
+    RuntimeContainer,
     RuntimePod,
     SandboxConfig,
-    State,
 )
 from tests.polling import wait_until
 
@@ -56,14 +56,14 @@ async def run(kit: Kit, *command: str, name: str = "app", attempt: int = 0, uid:
     return container_id
 
 
-async def find(kit: Kit, container_id: str, uid: str = UID) -> Container:
+async def find(kit: Kit, container_id: str, uid: str = UID) -> RuntimeContainer:
     pod = await kit.runtime.observe(uid)
     assert pod is not None
     return next(one for one in pod.containers if one.id == container_id)
 
 
-async def wait_for(kit: Kit, container_id: str, state: State) -> Container:
-    async def find_in_state() -> Container | None:
+async def wait_for(kit: Kit, container_id: str, state: RunState) -> RuntimeContainer:
+    async def find_in_state() -> RuntimeContainer | None:
         container = await find(kit, container_id)
         return container if container.state is state else None
 
@@ -101,7 +101,7 @@ async def a_second_sandbox_beside_a_ready_one_is_refused(kit: Kit) -> None:
 async def a_started_container_runs(kit: Kit) -> None:
     await ignore(kit)
     await sandbox(kit)
-    found = await wait_for(kit, await run(kit), State.RUNNING)
+    found = await wait_for(kit, await run(kit), RunState.RUNNING)
     assert (found.name, found.attempt, found.image) == ("app", 0, kit.image)
     assert found.started_at > 0
 
@@ -124,11 +124,11 @@ async def a_container_that_is_asked_to_stop_ends(kit: Kit) -> None:
     await ignore(kit)
     await sandbox(kit)
     container_id = await run(kit)
-    await wait_for(kit, container_id, State.RUNNING)
+    await wait_for(kit, container_id, RunState.RUNNING)
     while kit.shell and not await text(kit, container_id, LogOptions()):  # noqa: ASYNC110
         await asyncio.sleep(0.02)  # Before it writes this line, it ignores the signal.
     await kit.runtime.stop_container(container_id)
-    found = await wait_for(kit, container_id, State.EXITED)
+    found = await wait_for(kit, container_id, RunState.EXITED)
     assert found.finished_at >= found.started_at
 
 
@@ -137,7 +137,7 @@ async def a_killed_container_says_137(kit: Kit) -> None:
     await sandbox(kit)
     container_id = await run(kit)
     await kit.runtime.kill_container(container_id)
-    assert (await wait_for(kit, container_id, State.EXITED)).exit_code == 137
+    assert (await wait_for(kit, container_id, RunState.EXITED)).exit_code == 137
 
 
 async def both_attempts_of_a_container_are_seen_in_order(kit: Kit) -> None:
@@ -145,7 +145,7 @@ async def both_attempts_of_a_container_are_seen_in_order(kit: Kit) -> None:
     await sandbox(kit)
     first = await run(kit)
     await kit.runtime.kill_container(first)
-    await wait_for(kit, first, State.EXITED)
+    await wait_for(kit, first, RunState.EXITED)
     await run(kit, attempt=1)
     pod = await kit.runtime.observe(UID)
     assert pod is not None
@@ -157,7 +157,7 @@ async def a_removed_container_is_forgotten(kit: Kit) -> None:
     await sandbox(kit)
     container_id = await run(kit)
     await kit.runtime.kill_container(container_id)
-    await wait_for(kit, container_id, State.EXITED)
+    await wait_for(kit, container_id, RunState.EXITED)
     await kit.runtime.remove_container(container_id)
     pod = await kit.runtime.observe(UID)
     assert pod is not None
@@ -169,7 +169,7 @@ async def a_stopped_sandbox_is_not_ready_and_keeps_ends(kit: Kit) -> None:
     await sandbox(kit)
     container_id = await run(kit)
     await kit.runtime.kill_container(container_id)
-    await wait_for(kit, container_id, State.EXITED)
+    await wait_for(kit, container_id, RunState.EXITED)
     await kit.runtime.stop_sandbox(UID)
     pod = await kit.runtime.observe(UID)
     assert pod is not None
@@ -209,7 +209,7 @@ async def a_change_is_reported(kit: Kit) -> None:
     container_id = await run(kit, *(("sh", "-c", "exit 0") if kit.shell else ()))
     if not kit.shell:
         pytest.skip("nothing ends by itself here")
-    await wait_for(kit, container_id, State.EXITED)
+    await wait_for(kit, container_id, RunState.EXITED)
     await asyncio.sleep(0.1)
     assert UID in told
 
@@ -224,10 +224,10 @@ async def the_machine_has_a_size(kit: Kit) -> None:
 async def figures_name_the_containers_that_run(kit: Kit) -> None:
     await ignore(kit)
     await sandbox(kit)
-    await wait_for(kit, await run(kit), State.RUNNING)
+    await wait_for(kit, await run(kit), RunState.RUNNING)
     async with asyncio.timeout(WAIT_SECONDS):
         while True:
-            figures = await kit.runtime.figures()
+            figures = await kit.runtime.collect_stats()
             assert [(one.uid, [c.name for c in one.containers]) for one in figures] == [(UID, ["app"])]
             if figures[0].containers[0].memory_bytes > 0:  # The kernel counts a new process's memory with a delay.
                 return
@@ -240,7 +240,7 @@ async def figures_name_the_containers_that_run(kit: Kit) -> None:
 async def the_exit_status_of_the_program_is_seen(kit: Kit) -> None:
     await ignore(kit)
     await sandbox(kit)
-    found = await wait_for(kit, await run(kit, "sh", "-c", "exit 7"), State.EXITED)
+    found = await wait_for(kit, await run(kit, "sh", "-c", "exit 7"), RunState.EXITED)
     assert (found.exit_code, found.signal) == (7, 0)
 
 
@@ -248,7 +248,7 @@ async def logs_are_exactly_what_was_written_to_both_streams(kit: Kit) -> None:
     await ignore(kit)
     await sandbox(kit)
     container_id = await run(kit, "sh", "-c", "echo one; sleep 0.1; echo two >&2; sleep 0.1; printf three")
-    await wait_for(kit, container_id, State.EXITED)
+    await wait_for(kit, container_id, RunState.EXITED)
     assert await text(kit, container_id, LogOptions()) == b"one\ntwo\nthree"
     assert await text(kit, container_id, LogOptions(tail_lines=1)) == b"three"
     assert await text(kit, container_id, LogOptions(tail_lines=0)) == b""
@@ -263,7 +263,7 @@ async def a_long_line_is_one_line(kit: Kit) -> None:
     script = "x=0123456789; for i in 1 2 3 4 5 6 7 8 9 10 11 12; do x=$x$x; done; echo first; echo $x; echo $x"
     long = b"0123456789" * 2**12 + b"\n"
     container_id = await run(kit, "sh", "-c", script)
-    await wait_for(kit, container_id, State.EXITED)
+    await wait_for(kit, container_id, RunState.EXITED)
     assert await text(kit, container_id, LogOptions()) == b"first\n" + long * 2
     assert await text(kit, container_id, LogOptions(tail_lines=1)) == long
     assert await text(kit, container_id, LogOptions(tail_lines=2, follow=True)) == long * 2
@@ -286,8 +286,8 @@ async def input_ends_with_its_first_client_if_configured(kit: Kit) -> None:
                 if container_id == always:
                     break
         await session.close()
-    assert (await wait_for(kit, once, State.EXITED)).exit_code == 0
-    assert (await find(kit, always)).state is State.RUNNING
+    assert (await wait_for(kit, once, RunState.EXITED)).exit_code == 0
+    assert (await find(kit, always)).state is RunState.RUNNING
 
 
 async def followed_logs_end_with_the_container(kit: Kit) -> None:
@@ -366,7 +366,7 @@ async def the_environment_reaches_the_program(kit: Kit) -> None:
     await ignore(kit)
     await sandbox(kit)
     container_id = await run(kit, "sh", "-c", "echo $GREETING", env=(("GREETING", "hello there"),))
-    await wait_for(kit, container_id, State.EXITED)
+    await wait_for(kit, container_id, RunState.EXITED)
     assert await text(kit, container_id, LogOptions()) == b"hello there\n"
 
 
@@ -374,7 +374,7 @@ async def a_program_that_is_not_there_does_not_run(kit: Kit) -> None:
     await ignore(kit)
     await sandbox(kit)
     container_id = await run(kit, "/no/such/program")
-    found = await wait_for(kit, container_id, State.EXITED)
+    found = await wait_for(kit, container_id, RunState.EXITED)
     assert (found.reason, found.exit_code) == ("StartError", 128)
 
 

@@ -6,24 +6,24 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.kubelet.confinement import confinement_of
+from orchestrator.kubelet.confinement import read_confinement
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Confinement
 
 
 def seccomp(kind: str, name: str = "", *, folder: Path = Path("/missing")) -> str:
-    return confinement_of({"seccompProfile": {"type": kind, "localhostProfile": name}}, folder).seccomp
+    return read_confinement({"seccompProfile": {"type": kind, "localhostProfile": name}}, folder).seccomp
 
 
 def test_without_fields_the_defaults_of_the_runtime_apply(tmp_path: Path) -> None:
-    assert confinement_of({}, tmp_path) == Confinement()
+    assert read_confinement({}, tmp_path) == Confinement()
     assert seccomp("RuntimeDefault") == ""
 
 
 def test_profiles_may_be_switched_off(tmp_path: Path) -> None:
     assert seccomp("Unconfined") == "unconfined"
-    assert confinement_of({"appArmorProfile": {"type": "Unconfined"}}, tmp_path).apparmor == "unconfined"
-    assert confinement_of({"procMount": "Unmasked"}, tmp_path).unmasked_proc
+    assert read_confinement({"appArmorProfile": {"type": "Unconfined"}}, tmp_path).apparmor == "unconfined"
+    assert read_confinement({"procMount": "Unmasked"}, tmp_path).unmasked_proc
 
 
 def test_a_seccomp_profile_is_read_from_the_node(tmp_path: Path) -> None:
@@ -44,5 +44,5 @@ def test_selinux_options_and_an_apparmor_profile_are_passed_on(tmp_path: Path) -
         "seLinuxOptions": {"level": "s0:c1", "type": "spc_t"},
         "appArmorProfile": {"type": "Localhost", "localhostProfile": "mine"},
     }
-    made = confinement_of(security, tmp_path)
+    made = read_confinement(security, tmp_path)
     assert (made.selinux, made.apparmor) == (("type:spc_t", "level:s0:c1"), "mine")

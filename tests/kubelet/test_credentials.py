@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.kubelet.credentials import matching, read_logins, read_secret, registry_of
+from orchestrator.kubelet.credentials import logins_for_image, read_logins, read_pull_secret, registry_of
 from orchestrator.kubelet.node_credentials import node_logins
 from orchestrator.kubelet.runtime.runtime import Login
 
@@ -19,7 +19,7 @@ def auths(*places: str) -> dict[str, Any]:
 
 
 def users(image: str, *places: str) -> list[str]:
-    return [login.username for login in matching(image, read_logins(auths(*places)))]
+    return [login.username for login in logins_for_image(image, read_logins(auths(*places)))]
 
 
 def packed(document: Any) -> str:
@@ -61,7 +61,7 @@ def test_both_kinds_of_pull_secrets_are_read() -> None:
     new = {"type": "kubernetes.io/dockerconfigjson", "data": {".dockerconfigjson": packed({"auths": fields})}}
     old = {"type": "kubernetes.io/dockercfg", "data": {".dockercfg": packed(fields)}}
     expected = [("quay.io", Login("me", "a:b"))]
-    assert read_secret(new) == read_secret(old) == expected
+    assert read_pull_secret(new) == read_pull_secret(old) == expected
 
 
 @pytest.mark.parametrize(
@@ -75,7 +75,7 @@ def test_both_kinds_of_pull_secrets_are_read() -> None:
 )
 def test_an_unusable_secret_is_an_error(secret: dict[str, Any]) -> None:
     with pytest.raises(ValueError, match=r"expected|is not JSON"):
-        read_secret(secret)
+        read_pull_secret(secret)
 
 
 @pytest.mark.real_loop

@@ -7,7 +7,7 @@ import os
 
 import pytest
 
-from orchestrator.kubelet.dialing import connect
+from orchestrator.kubelet.dialing import connect_to_pod
 
 pytestmark = pytest.mark.real_loop
 
@@ -21,7 +21,7 @@ async def hello(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> N
 async def test_a_server_is_reached_on_localhost_or_on_the_address_of_the_pod(address: str) -> None:
     async with await asyncio.start_server(hello, address, 0) as server:
         port = server.sockets[0].getsockname()[1]
-        reader, writer = await connect("127.0.0.3", port, os.getpid())
+        reader, writer = await connect_to_pod("127.0.0.3", port, os.getpid())
         assert await reader.read() == b"hello"
         writer.close()
 
@@ -30,4 +30,4 @@ async def test_without_a_server_the_connection_is_refused() -> None:
     async with await asyncio.start_server(hello, "127.0.0.1", 0) as server:
         port = server.sockets[0].getsockname()[1]
     with pytest.raises(ConnectionRefusedError):
-        await connect("127.0.0.3", port, os.getpid())
+        await connect_to_pod("127.0.0.3", port, os.getpid())

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from orchestrator.kubelet.disk_limits import over_limit
-from orchestrator.kubelet.observed import Observed
-from orchestrator.kubelet.runtime.runtime import Container, State
+from orchestrator.kubelet.disk_limits import check_storage_limits
+from orchestrator.kubelet.observed import ObservedPod
+from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer
 from tests.kubelet.pods import NOW, UID, container, pod
 
 MIB = 1024**2
@@ -34,10 +34,12 @@ async def test_volumes_count_towards_the_limit_of_the_pod(first: int, volumes: i
     async def used(name: str) -> int:
         return {"a": first, "b": 1, UID: volumes}[name] * MIB
 
-    running = {name: Container(name, UID, name, 0, "", "", State.RUNNING) for name in "ab"}
+    running = {name: RuntimeContainer(name, UID, name, 0, "", "", RunState.RUNNING) for name in "ab"}
     materials = SimpleNamespace(local_bytes=used, claims=used, open=used, close=used)
     held = pod(limited("a", "2Mi"), limited("b", "3Mi"), initContainers=[limited("init", init)])
     assert (
-        await over_limit(held, Observed(NOW, containers=running), SimpleNamespace(disk_bytes=used), materials)
+        await check_storage_limits(
+            held, ObservedPod(NOW, containers=running), SimpleNamespace(disk_bytes=used), materials
+        )
         == expected
     )

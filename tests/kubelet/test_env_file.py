@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.kubelet.env_file import file_value, read_file, variables
+from orchestrator.kubelet.env_file import parse_env_file, read_volume_file, resolve_file_key_ref
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 
@@ -21,21 +21,21 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
     ],
 )
 def test_values_are_in_single_quotes(text: str, expected: list[tuple[str, str]]) -> None:
-    assert list(variables(text)) == expected
+    assert list(parse_env_file(text)) == expected
 
 
 @pytest.mark.parametrize("text", ["A", "A ='1'", "='1'", "A=1", 'A="1"', "A='1", "A='1'2"])
 def test_other_lines_are_errors_that_name_the_line(text: str) -> None:
     with pytest.raises(ValueError, match="line 2"):
-        list(variables(f"B='0'\n{text}\n"))
+        list(parse_env_file(f"B='0'\n{text}\n"))
 
 
 def test_a_missing_key_or_file_is_an_error_unless_it_is_optional() -> None:
     reference = {"volumeName": "v", "path": "a.env", "key": "A"}
     for text in ("B='1'", None):
         with pytest.raises(RuntimeFailure, match=r"a\.env"):
-            file_value(reference, {("v", "a.env"): text})
-        assert file_value({**reference, "optional": True}, {("v", "a.env"): text}) is None
+            resolve_file_key_ref(reference, {("v", "a.env"): text})
+        assert resolve_file_key_ref({**reference, "optional": True}, {("v", "a.env"): text}) is None
 
 
 def test_a_link_out_of_the_volume_is_refused(tmp_path: Path) -> None:
@@ -44,6 +44,6 @@ def test_a_link_out_of_the_volume_is_refused(tmp_path: Path) -> None:
     (tmp_path / "secret").write_text("A='1'")
     (volume / "a.env").symlink_to("../secret")
     with pytest.raises(RuntimeFailure, match="leads out of the volume"):
-        read_file(volume, "a.env")
+        read_volume_file(volume, "a.env")
     (volume / "b.env").write_text("B='2'")
-    assert (read_file(volume, "b.env"), read_file(volume, "c.env")) == ("B='2'", None)
+    assert (read_volume_file(volume, "b.env"), read_volume_file(volume, "c.env")) == ("B='2'", None)

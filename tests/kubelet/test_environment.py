@@ -7,21 +7,21 @@ from typing import Any
 
 import pytest
 
-from orchestrator.kubelet.downward import Place, field_value, resource_value
-from orchestrator.kubelet.environment import environment, expand, service_variables
-from orchestrator.kubelet.node import NodeConfig, place_of
+from orchestrator.kubelet.downward import PodPlacement, field_value, resource_value
+from orchestrator.kubelet.environment import build_environment, expand_references, service_variables
+from orchestrator.kubelet.node import NodeConfig, pod_placement
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import Machine
+from orchestrator.kubelet.runtime.runtime import MachineInfo
 from tests.kubelet.pods import SANDBOX, UID, container, pod
 
-PLACE = Place("node-1", "192.0.2.1", "127.64.0.1", 4000, 8 * 1024**3)
+PLACE = PodPlacement("node-1", "192.0.2.1", "127.64.0.1", 4000, 8 * 1024**3)
 CONFIG = {"data": {"color": "red", "a-b.c": "x"}, "binaryData": {"raw": "AA=="}}
 SECRET = {"data": {"key": base64.b64encode(b"hidden").decode()}}
 
 
 def env(found: dict[tuple[str, str], Any] | None = None, **fields: Any) -> dict[str, str]:
     one = container(**fields)
-    return environment(pod(one), one, found or {}, [], PLACE)
+    return build_environment(pod(one), one, found or {}, [], PLACE)
 
 
 @pytest.mark.parametrize(
@@ -36,7 +36,7 @@ def env(found: dict[tuple[str, str], Any] | None = None, **fields: Any) -> dict[
     ],
 )
 def test_references_are_expanded_as_kubernetes_does(text: str, expected: str) -> None:
-    assert expand(text, {"A": "1"}) == expected
+    assert expand_references(text, {"A": "1"}) == expected
 
 
 def test_a_variable_sees_those_before_it() -> None:
@@ -73,9 +73,9 @@ def test_field_references_give_names_and_addresses() -> None:
 
 
 def test_a_pod_on_the_host_network_has_the_address_of_its_node() -> None:
-    config, machine = NodeConfig("node-1", address="192.0.2.1"), Machine(1000, 1 << 30, 1 << 30, "docker")
-    assert place_of(config, machine, pod(), SANDBOX).pod_ip == SANDBOX.ip
-    assert place_of(config, machine, pod(hostNetwork=True), SANDBOX).pod_ip == "192.0.2.1"
+    config, machine = NodeConfig("node-1", address="192.0.2.1"), MachineInfo(1000, 1 << 30, 1 << 30, "docker")
+    assert pod_placement(config, machine, pod(), SANDBOX).pod_ip == SANDBOX.ip
+    assert pod_placement(config, machine, pod(hostNetwork=True), SANDBOX).pod_ip == "192.0.2.1"
 
 
 def test_resources_are_divided_and_rounded_up() -> None:

@@ -6,13 +6,13 @@ from typing import Any
 
 from actors import Actor, LoopClock, System
 from actors.codec import Header
-from orchestrator.kubelet.heartbeats import Heartbeats
+from orchestrator.kubelet.heartbeats import HeartbeatScheduler
 from orchestrator.kubelet.messages import Heartbeat
 from orchestrator.kubelet.node import HEARTBEAT_SECONDS, seconds_to_slot
 
 
 class Kubelet(Actor):
-    def __init__(self, told: list[tuple[str, float]], heartbeats: Heartbeats, slot: int) -> None:
+    def __init__(self, told: list[tuple[str, float]], heartbeats: HeartbeatScheduler, slot: int) -> None:
         self._told = told
         self._heartbeats = heartbeats
         self._slot = slot
@@ -32,7 +32,7 @@ async def test_each_node_has_a_heartbeat_in_its_slot_every_ten_seconds() -> None
     async with System("fleet") as system:
         clock = LoopClock()
         told: list[tuple[str, float]] = []
-        heartbeats = Heartbeats(clock)
+        heartbeats = HeartbeatScheduler(clock)
         await clock.sleep(seconds_to_slot(clock.time(), 0) + 0.5)
         begin = clock.time() - 0.5
         await system.spawn(Kubelet, told, heartbeats, 1, name="early")
@@ -56,7 +56,7 @@ async def test_a_removed_node_has_no_heartbeats_and_an_empty_slot_has_no_timer()
     async with System("fleet") as system:
         clock = LoopClock()
         told: list[tuple[str, float]] = []
-        heartbeats = Heartbeats(clock)
+        heartbeats = HeartbeatScheduler(clock)
         one = await system.spawn(Kubelet, told, heartbeats, 3, name="one")
         two = await system.spawn(Kubelet, told, heartbeats, 3, name="two")
         await system.stop_actor(one)
@@ -72,6 +72,6 @@ async def test_a_heartbeat_carries_no_trace_of_another_kubelet() -> None:
     seen: list[Header] = []
     async with System("fleet", tap=lambda header, frame: seen.append(header)) as system:
         clock = LoopClock()
-        await system.spawn(Kubelet, [], Heartbeats(clock), 3, name="one")
+        await system.spawn(Kubelet, [], HeartbeatScheduler(clock), 3, name="one")
         await clock.sleep(2 * HEARTBEAT_SECONDS)
     assert [(header.receiver, header.sender) for header in seen] == 2 * [("one", None)]

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 from aiohttp import web
 
-from orchestrator.apiserver.certs import make_ca, make_serving
-from orchestrator.kubelet.http_probe import headers_of, probe_http
+from orchestrator.apiserver.certs import make_ca, make_serving_cert
+from orchestrator.kubelet.http_probe import probe_headers, probe_http
 from orchestrator.kubelet.pod import HttpGet
-from orchestrator.kubelet.prober import Answer
+from orchestrator.kubelet.prober import ProbeResult
 
 pytestmark = pytest.mark.real_loop
 
@@ -43,7 +43,7 @@ async def port() -> AsyncIterator[int]:
     await runner.cleanup()
 
 
-async def ask(path: str, port: int, **fields: object) -> Answer:
+async def ask(path: str, port: int, **fields: object) -> ProbeResult:
     return await probe_http(HttpGet(port, path, **fields), port, "127.0.0.1")  # type: ignore[arg-type]
 
 
@@ -57,43 +57,43 @@ async def test_codes_from_200_to_399_are_successes(port: int) -> None:
 
 
 async def test_a_redirect_on_the_same_host_is_followed(port: int) -> None:
-    assert await ask("/to?/code/200", port) == Answer(True)
-    assert await ask("/to?/code/500", port) == Answer(False, "HTTP probe failed with statuscode: 500")
+    assert await ask("/to?/code/200", port) == ProbeResult(True)
+    assert await ask("/to?/code/500", port) == ProbeResult(False, "HTTP probe failed with statuscode: 500")
     assert (await ask("/to?/to?/code/200", port)).success
 
 
 async def test_a_redirect_to_another_host_is_a_success_with_a_warning(port: int) -> None:
     warning = "Probe terminated redirects, Response body: moved"
-    assert await ask("/to?https://login.example/", port) == Answer(True, warning=warning)
-    assert await ask(f"/to?http://localhost:{port}/code/500", port) == Answer(True, warning=warning)
+    assert await ask("/to?https://login.example/", port) == ProbeResult(True, warning=warning)
+    assert await ask(f"/to?http://localhost:{port}/code/500", port) == ProbeResult(True, warning=warning)
 
 
 async def test_a_circle_of_redirects_fails(port: int) -> None:
     url = f"http://127.0.0.1:{port}/circle"
-    assert await ask("/circle", port) == Answer(False, f'Get "{url}": stopped after 10 redirects')
+    assert await ask("/circle", port) == ProbeResult(False, f'Get "{url}": stopped after 10 redirects')
 
 
 async def test_the_host_header_stays_with_relative_redirects(port: int) -> None:
     headers = [{"name": "Host", "value": "web.example"}]
-    assert await ask("/to?/host", port, http_headers=headers) == Answer(True)
+    assert await ask("/to?/host", port, http_headers=headers) == ProbeResult(True)
     assert not (await ask(f"/to?http://127.0.0.1:{port}/host", port, http_headers=headers)).success
 
 
 async def test_no_certificate_is_verified_before_or_after_a_redirect(port: int, tmp_path: Path) -> None:
     now = datetime.datetime.now(datetime.UTC)
-    make_serving(make_ca(now), now, ["other.example"]).save(tmp_path, "web")
+    make_serving_cert(make_ca(now), now, ["other.example"]).save(tmp_path, "web")
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(tmp_path / "web.crt", tmp_path / "web.key")
     runner, secure = await serve(tls)
-    assert await ask("/code/200", secure, scheme="HTTPS") == Answer(True)
-    assert await ask(f"/to?https://127.0.0.1:{secure}/code/200", port) == Answer(True)
+    assert await ask("/code/200", secure, scheme="HTTPS") == ProbeResult(True)
+    assert await ask(f"/to?https://127.0.0.1:{secure}/code/200", port) == ProbeResult(True)
     await runner.cleanup()
 
 
 def test_headers_have_defaults_that_can_be_replaced() -> None:
-    assert dict(headers_of(HttpGet())) == {"User-Agent": "kube-probe/1.37", "Accept": "*/*"}
+    assert dict(probe_headers(HttpGet())) == {"User-Agent": "kube-probe/1.37", "Accept": "*/*"}
     own = [{"name": "accept", "value": ""}, {"name": "user-agent", "value": "me"}, {"name": "A", "value": "1"}]
-    assert list(headers_of(HttpGet(http_headers=[*own, {"name": "A", "value": "2"}])).items()) == [
+    assert list(probe_headers(HttpGet(http_headers=[*own, {"name": "A", "value": "2"}])).items()) == [
         ("user-agent", "me"),
         ("A", "1"),
         ("A", "2"),

@@ -9,8 +9,8 @@ import pytest
 
 from actors.testing import Probe
 from orchestrator.client.kinds import LEASES, NODES, PODS
-from orchestrator.client.node import STDOUT, Finished, OpenLog, Output
-from orchestrator.client.node_usage import NodeStats, Termination
+from orchestrator.client.node import STDOUT, OpenLog, Output, SessionFinished
+from orchestrator.client.node_usage import ContainerTermination, NodeStats
 from orchestrator.kubelet.messages import StopPods
 from orchestrator.kubelet.node import LEASE_NAMESPACE
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule
@@ -24,9 +24,9 @@ class CountingRuntime(SimulatedRuntime):
 
     asked = 0
 
-    def healthy(self, container_id: str, *, readiness: bool, path: str = "") -> bool:
+    def passes_probe(self, container_id: str, *, readiness: bool, path: str = "") -> bool:
         self.asked += 1
-        return super().healthy(container_id, readiness=readiness, path=path)
+        return super().passes_probe(container_id, readiness=readiness, path=path)
 
 
 class PodLifecycleHarness(KubeletHarness):
@@ -108,14 +108,16 @@ async def test_every_end_of_a_container_is_counted_once(node: PodLifecycleHarnes
     await node.start_kubelet(Rule(Behaviour(run_seconds=1.0, exit_code=3), image="crash*"))
     await node.create(container(image="crash:1"))
     await node.clock.sleep(4.0)
-    assert (await node.kubelet.ask(NodeStats())).terminations == ((Termination("container", 3, "Error"), 2),)
+    assert (await node.kubelet.ask(NodeStats())).terminations == ((ContainerTermination("container", 3, "Error"), 2),)
 
 
 async def test_a_restarted_kubelet_does_not_count_what_had_ended_before(node: PodLifecycleHarness) -> None:
     await node.start_kubelet(Rule(Behaviour(run_seconds=1.0), image="job*"))
     await node.create(container(image="job:1"), restartPolicy="Never")
     await node.clock.sleep(3.0)
-    assert (await node.kubelet.ask(NodeStats())).terminations == ((Termination("container", 0, "Completed"), 1),)
+    assert (await node.kubelet.ask(NodeStats())).terminations == (
+        (ContainerTermination("container", 0, "Completed"), 1),
+    )
     assert node.system.kill("kubelet")
     await node.clock.sleep(5.0)
     assert (await node.kubelet.ask(NodeStats())).terminations == ()
@@ -291,7 +293,7 @@ async def test_a_log_is_streamed_to_the_subscriber(node: PodLifecycleHarness) ->
     probe = await Probe.spawn(node.system)
     await node.kubelet.ask(OpenLog(pod["metadata"]["uid"], "app", probe.ref))
     assert await probe.get(Output) == Output(STDOUT, b"one\ntwo\n")
-    assert await probe.get(Finished) == Finished()
+    assert await probe.get(SessionFinished) == SessionFinished()
 
 
 async def test_a_simulated_pod_that_stays_healthy_is_rarely_probed(node: PodLifecycleHarness) -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.kubelet import mountinfo
-from orchestrator.kubelet.mountinfo import is_mounted, mounted_below, read_mounts
+from orchestrator.kubelet.mountinfo import is_mounted, mount_points_below, read_mounts
 
 
 def listed(*points: str) -> str:
@@ -14,7 +14,7 @@ def listed(*points: str) -> str:
 
 
 def test_mounts_are_found_with_the_innermost_first() -> None:
-    assert mounted_below(Path("/a"), listed("/a/b", "/a", r"/a/b/c\040d", "/ab")) == ["/a/b/c d", "/a/b", "/a"]
+    assert mount_points_below(Path("/a"), listed("/a/b", "/a", r"/a/b/c\040d", "/ab")) == ["/a/b/c d", "/a/b", "/a"]
 
 
 @pytest.mark.parametrize(
@@ -23,12 +23,12 @@ def test_mounts_are_found_with_the_innermost_first() -> None:
     ids=["accent", "wide space", "backslash", "not UTF-8"],
 )
 def test_any_name_of_a_directory_is_understood(name, written, tmp_path, monkeypatch) -> None:
-    monkeypatch.setattr(mountinfo, "MOUNTS", tmp_path / "mountinfo")
-    mountinfo.MOUNTS.write_bytes(os.fsencode(listed("/", f"/home/{written}/volume")))
-    assert mounted_below(Path("/home", name), read_mounts()) == [f"/home/{name}/volume"]
+    monkeypatch.setattr(mountinfo, "MOUNTINFO_PATH", tmp_path / "mountinfo")
+    mountinfo.MOUNTINFO_PATH.write_bytes(os.fsencode(listed("/", f"/home/{written}/volume")))
+    assert mount_points_below(Path("/home", name), read_mounts()) == [f"/home/{name}/volume"]
     assert is_mounted(Path("/home", name, "volume"))
 
 
 def test_a_system_without_mountinfo_has_no_mounts(tmp_path, monkeypatch) -> None:
-    monkeypatch.setattr(mountinfo, "MOUNTS", tmp_path / "missing")
-    assert mounted_below(Path("/"), read_mounts()) == []
+    monkeypatch.setattr(mountinfo, "MOUNTINFO_PATH", tmp_path / "missing")
+    assert mount_points_below(Path("/"), read_mounts()) == []

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 from orchestrator.kubelet.network_prober import MAX_PROBES, NetworkProber
-from orchestrator.kubelet.probe import Kind
+from orchestrator.kubelet.probe import ProbeKind
 from orchestrator.kubelet.runtime.runtime import ExecResult
 from tests.kubelet.pods import container, pod
 
@@ -26,7 +26,7 @@ class Engine:
 async def passes(prober, runs, timeout=1):
     probe = {"exec": {"command": [str(runs)]}, "timeoutSeconds": timeout}
     [probed] = pod(container(livenessProbe=probe)).spec.containers
-    return (await prober.ask(probed, Kind.LIVENESS, probed.liveness_probe, container_id="c", ip="")).success
+    return (await prober.run_probe(probed, ProbeKind.LIVENESS, probed.liveness_probe, container_id="c", ip="")).success
 
 
 async def test_the_probes_of_a_full_node_pass_when_all_are_due_at_once():

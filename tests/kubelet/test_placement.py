@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from orchestrator.kubelet.placement import misfit
-from orchestrator.kubelet.resize import sizes
+from orchestrator.kubelet.placement import check_fit
+from orchestrator.kubelet.resize import spec_resources
 from tests.kubelet.pods import container, pod
 
 NODE = {
@@ -46,12 +46,12 @@ def affinity(zone: str) -> dict[str, Any]:
 )
 def test_a_pod_must_fit_beside_the_others(one: dict[str, Any], spec: dict[str, Any], expected: str) -> None:
     other = pod(asking(cpu="500m")).spec
-    found = misfit(pod(one, **spec).spec, NODE, (1, [(other, sizes(other))]))
+    found = check_fit(pod(one, **spec).spec, NODE, (1, [(other, spec_resources(other))]))
     assert (found.reason if found is not None else "") == expected
 
 
 def test_a_full_node_takes_no_pod() -> None:
-    found = misfit(pod().spec, NODE, (3, []))
+    found = check_fit(pod().spec, NODE, (3, []))
     assert found is not None
     assert found.reason == "OutOfpods"
     assert found.message.endswith("enough resource: pods, requested: 1, used: 3, capacity: 3")

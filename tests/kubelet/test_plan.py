@@ -17,35 +17,35 @@ from orchestrator.kubelet.action import (
     StopSandbox,
 )
 from orchestrator.kubelet.backoff import Backoff
-from orchestrator.kubelet.observed import Failure, Memory, Observed, Stopping
-from orchestrator.kubelet.plan import Plan, plan_pod
+from orchestrator.kubelet.observed import ContainerState, ObservedPod, StartFailure, StopProgress
+from orchestrator.kubelet.plan import PodPlan, plan_pod
 from orchestrator.kubelet.pod import Pod
-from orchestrator.kubelet.runtime.runtime import State
+from orchestrator.kubelet.runtime.runtime import RunState
 from tests.kubelet.pods import NOW, container, deleted, exited, manifest, observed, pod, running, view
 
 SIDECAR = container("side", restartPolicy="Always")
 INIT = container("init")
 
 
-def names(plan: Plan) -> list[str]:
+def names(plan: PodPlan) -> list[str]:
     return [type(one).__name__ for one in plan.actions]
 
 
-def runs(wanted: Pod, seen: Observed, now: float = NOW) -> list[str]:
+def runs(wanted: Pod, seen: ObservedPod, now: float = NOW) -> list[str]:
     return [one.name for one in plan_pod(wanted, seen, now).actions if isinstance(one, RunContainer)]
 
 
 def test_a_new_pod_gets_volumes_a_sandbox_and_all_its_containers() -> None:
-    plan = plan_pod(pod(container("a"), container("b")), Observed(start_time=NOW), NOW)
+    plan = plan_pod(pod(container("a"), container("b")), ObservedPod(start_time=NOW), NOW)
     assert plan.actions == (PrepareVolumes(), CreateSandbox(0), RunContainer("a", 0), RunContainer("b", 0))
 
 
 def test_a_running_pod_needs_no_action() -> None:
-    assert plan_pod(pod(), observed(running()), NOW) == Plan()
+    assert plan_pod(pod(), observed(running()), NOW) == PodPlan()
 
 
 def test_a_container_that_was_never_started_is_created_again() -> None:
-    made = msgspec.structs.replace(running(), state=State.CREATED)
+    made = msgspec.structs.replace(running(), state=RunState.CREATED)
     assert plan_pod(pod(), observed(made), NOW).actions == (RemoveContainer(made.id), RunContainer("app", 0))
 
 
@@ -59,7 +59,7 @@ def test_init_containers_run_one_after_the_other_and_before_the_main_ones() -> N
 
 def test_a_failed_init_container_is_restarted_after_its_back_off() -> None:
     wanted = pod(initContainers=[INIT])
-    seen = observed(exited("init", 1, at=NOW - 4), memory={"init": Memory(backoff=Backoff(10.0, NOW - 5))})
+    seen = observed(exited("init", 1, at=NOW - 4), memory={"init": ContainerState(backoff=Backoff(10.0, NOW - 5))})
     plan = plan_pod(wanted, seen, NOW)
     assert (plan.actions, plan.wake_at) == ((), NOW + 6)
     assert plan_pod(wanted, seen, NOW + 6).actions == (RunContainer("init", 1),)
@@ -83,7 +83,7 @@ def test_a_sidecar_is_restarted_while_the_main_containers_run() -> None:
 
 def test_a_first_crash_restarts_at_once_and_a_second_waits_ten_seconds() -> None:
     assert plan_pod(pod(), observed(exited()), NOW).actions == (RunContainer("app", 1),)
-    seen = observed(exited(attempt=1), memory={"app": Memory(backoff=Backoff(10.0, NOW - 1))})
+    seen = observed(exited(attempt=1), memory={"app": ContainerState(backoff=Backoff(10.0, NOW - 1))})
     assert plan_pod(pod(), seen, NOW).wake_at == NOW + 10
 
 
@@ -109,7 +109,7 @@ def test_sidecars_stop_after_the_main_containers_have_ended() -> None:
 
 
 def test_an_unhealthy_container_is_stopped_with_the_grace_period_of_the_pod() -> None:
-    seen = observed(running(), memory={"app": Memory(unhealthy="it failed")})
+    seen = observed(running(), memory={"app": ContainerState(unhealthy="it failed")})
     assert plan_pod(pod(), seen, NOW).actions == (StopContainer("app", NOW + 30, "it failed"),)
 
 
@@ -126,35 +126,35 @@ def test_a_deleted_pod_stops_its_main_containers_first() -> None:
 
 def test_a_stopping_container_is_killed_at_its_deadline() -> None:
     wanted = view(deleted(manifest()))
-    memory = {"app": Memory(stopping=Stopping(NOW, NOW + 30, asked=True))}
+    memory = {"app": ContainerState(stopping=StopProgress(NOW, NOW + 30, asked=True))}
     seen = observed(running(), memory=memory, terminating_since=NOW)
-    assert plan_pod(wanted, seen, NOW + 1) == Plan(wake_at=NOW + 30)
+    assert plan_pod(wanted, seen, NOW + 1) == PodPlan(wake_at=NOW + 30)
     assert plan_pod(wanted, seen, NOW + 30).actions == (KillContainer("app"),)
 
 
 def test_a_shorter_grace_period_brings_the_deadline_forward() -> None:
     wanted = view(deleted(manifest(), grace=5))
-    memory = {"app": Memory(stopping=Stopping(NOW, NOW + 30, asked=True))}
+    memory = {"app": ContainerState(stopping=StopProgress(NOW, NOW + 30, asked=True))}
     seen = observed(running(), memory=memory, terminating_since=NOW)
     assert plan_pod(wanted, seen, NOW + 5).actions == (KillContainer("app"),)
 
 
 def test_the_stop_signal_waits_for_the_pre_stop_hook() -> None:
     wanted = view(deleted(manifest()))
-    memory = {"app": Memory(stopping=Stopping(NOW, NOW + 30, hook=True))}
+    memory = {"app": ContainerState(stopping=StopProgress(NOW, NOW + 30, hook=True))}
     seen = observed(running(), memory=memory, terminating_since=NOW)
     assert plan_pod(wanted, seen, NOW + 1).actions == ()
-    memory["app"].stopping = Stopping(NOW, NOW + 30)
+    memory["app"].stopping = StopProgress(NOW, NOW + 30)
     assert plan_pod(wanted, seen, NOW + 1).actions == (SignalContainer("app"),)
 
 
 def test_a_container_whose_hook_took_all_the_time_still_gets_its_stop_signal() -> None:
     wanted = view(deleted(manifest()))
-    memory = {"app": Memory(stopping=Stopping(NOW, NOW + 30))}
+    memory = {"app": ContainerState(stopping=StopProgress(NOW, NOW + 30))}
     seen = observed(running(), memory=memory, terminating_since=NOW)
     assert plan_pod(wanted, seen, NOW + 30).actions == (SignalContainer("app"),)
-    memory["app"].stopping = Stopping(NOW, NOW + 30, asked=True, spared_until=NOW + 32)
-    assert plan_pod(wanted, seen, NOW + 31) == Plan(wake_at=NOW + 32)
+    memory["app"].stopping = StopProgress(NOW, NOW + 30, asked=True, spared_until=NOW + 32)
+    assert plan_pod(wanted, seen, NOW + 31) == PodPlan(wake_at=NOW + 32)
     assert plan_pod(wanted, seen, NOW + 32).actions == (KillContainer("app"),)
 
 
@@ -164,8 +164,8 @@ def test_hooks_of_sidecars_run_while_the_main_containers_stop() -> None:
     seen = observed(running("plain"), running("side"), running("app"), terminating_since=NOW)
     plan = plan_pod(wanted, seen, NOW)
     assert [getattr(one, "name", "") for one in plan.actions] == ["app", "side"]
-    seen.memory["app"] = Memory(stopping=Stopping(NOW, NOW + 30, asked=True))
-    seen.memory["side"] = Memory(stopping=Stopping(NOW, NOW + 30))
+    seen.memory["app"] = ContainerState(stopping=StopProgress(NOW, NOW + 30, asked=True))
+    seen.memory["side"] = ContainerState(stopping=StopProgress(NOW, NOW + 30))
     assert plan_pod(wanted, seen, NOW + 1).actions == ()
     seen.containers["app"] = exited("app", 0)
     assert plan_pod(wanted, seen, NOW + 1).actions == (SignalContainer("side"),)
@@ -191,9 +191,9 @@ def test_an_active_deadline_ends_the_pod() -> None:
 
 
 def test_a_failed_pull_is_repeated_only_after_its_back_off() -> None:
-    failure = Failure("ErrImagePull", "no", NOW, "ImagePullBackOff", NOW + 10)
-    seen = observed(memory={"app": Memory(failure=failure)})
-    assert plan_pod(pod(), seen, NOW) == Plan(wake_at=NOW + 10)
+    failure = StartFailure("ErrImagePull", "no", NOW, "ImagePullBackOff", NOW + 10)
+    seen = observed(memory={"app": ContainerState(failure=failure)})
+    assert plan_pod(pod(), seen, NOW) == PodPlan(wake_at=NOW + 10)
     assert runs(pod(), seen, NOW + 10) == ["app"]
 
 
@@ -208,4 +208,4 @@ def test_a_lost_sandbox_is_replaced_after_its_containers_are_stopped() -> None:
 def test_a_pod_with_a_final_phase_is_never_started_again() -> None:
     obj = manifest()
     obj["status"]["phase"] = "Succeeded"
-    assert plan_pod(view(obj), Observed(start_time=NOW), NOW) == Plan()
+    assert plan_pod(view(obj), ObservedPod(start_time=NOW), NOW) == PodPlan()

@@ -10,12 +10,12 @@ import pytest
 from msgspec.structs import replace
 
 from orchestrator.client.kinds import NODES, PODS
-from orchestrator.client.node_usage import Disk, MachineUsage
-from orchestrator.daemon.kubelet_settings import settings_of
+from orchestrator.client.node_usage import FilesystemStats, MachineUsage
+from orchestrator.daemon.kubelet_settings import read_node_settings
 from orchestrator.kubelet.kubelet import REFRESH_SECONDS
-from orchestrator.kubelet.materials import BareMaterials
+from orchestrator.kubelet.materials import MinimalVolumeManager
 from orchestrator.kubelet.node import NodeConfig
-from orchestrator.kubelet.runtime.runtime import ContainerFigures, PodFigures, RuntimePod, State
+from orchestrator.kubelet.runtime.runtime import ContainerMetrics, PodMetrics, RunState, RuntimePod
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
 from orchestrator.kubelet.settings import CRITICAL_PRIORITY
 from tests.kubelet.harness import KubeletHarness
@@ -43,18 +43,18 @@ class SmallMachine(SimulatedRuntime):
         await super().remove_pod(pod_uid)
 
     async def machine_usage(self) -> MachineUsage:
-        return MachineUsage(0, 0, disk=Disk(PLENTY, self.disk, 0, 0, 0), memory_available_bytes=self.memory)
+        return MachineUsage(0, 0, disk=FilesystemStats(PLENTY, self.disk, 0, 0, 0), memory_available_bytes=self.memory)
 
-    async def figures(self) -> list[PodFigures]:
+    async def collect_stats(self) -> list[PodMetrics]:
         return [
-            PodFigures(pod.uid, (ContainerFigures("app", 0, self.used[pod.name], 0.0),)) for pod in await self.pods()
+            PodMetrics(pod.uid, (ContainerMetrics("app", 0, self.used[pod.name], 0.0),)) for pod in await self.pods()
         ]
 
     async def disk_bytes(self, container_id: str) -> int:
         return next(self.used[pod.name] for pod in await self.pods() if pod.containers[0].id == container_id)
 
 
-class RealMaterials(BareMaterials):
+class RealMaterials(MinimalVolumeManager):
     """The kubelet looks after the pods of real machines every few seconds."""
 
     refreshes = True
@@ -89,7 +89,7 @@ class EvictionHarness(KubeletHarness):
 @pytest.fixture
 async def node(request: pytest.FixtureRequest) -> AsyncIterator[EvictionHarness]:
     """Its parameter is the section ``kubelet`` of a configuration file."""
-    config = NodeConfig("node-1", settings=settings_of(getattr(request, "param", {})))
+    config = NodeConfig("node-1", settings=read_node_settings(getattr(request, "param", {})))
     async with EvictionHarness.start() as harness:
         await harness.start_kubelet(config=config, materials=RealMaterials())
         yield harness
@@ -211,6 +211,6 @@ async def test_a_soft_eviction_limits_the_grace_period_of_the_pod(node: Eviction
     await node.run(slow=(500, {"containers": [slow], "terminationGracePeriodSeconds": 40}))
     node.runtime.memory = 500 * MIB
     await asyncio.sleep(REFRESH_SECONDS + 60 - 1 + seconds - 0.5)
-    assert [one.state for pod in await node.runtime.pods() for one in pod.containers] == [State.RUNNING]
+    assert [one.state for pod in await node.runtime.pods() for one in pod.containers] == [RunState.RUNNING]
     await asyncio.sleep(3)
     assert [*await node.evicted()] == ["slow"]

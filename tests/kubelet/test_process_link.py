@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.kubelet.runtime.process.link import Link, pack, read_frame
+from orchestrator.kubelet.runtime.process.link import ShimClient, pack_frame, read_frame
 
 pytestmark = pytest.mark.real_loop
 
@@ -15,15 +15,17 @@ async def test_an_exit_right_after_the_start_is_the_final_state(tmp_path: Path) 
 
     async def shim(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await read_frame(reader)
-        writer.write(pack("ok", []))
+        writer.write(pack_frame("ok", []))
         await read_frame(reader)
-        writer.write(pack("ok", [{"id": "a", "phase": "running"}]) + pack("states", [{"id": "a", "phase": "exited"}]))
+        writer.write(
+            pack_frame("ok", [{"id": "a", "phase": "running"}]) + pack_frame("states", [{"id": "a", "phase": "exited"}])
+        )
         await reader.read()
         writer.close()
 
     told: list[str] = []
     server = await asyncio.start_unix_server(shim, tmp_path / "shim.sock")
-    link = Link(tmp_path, lambda states: told.extend(state["phase"] for state in states), lambda: None)
+    link = ShimClient(tmp_path, lambda states: told.extend(state["phase"] for state in states), lambda: None)
     await link.open()
     await link.call("start", {})
     assert told == ["running", "exited"]

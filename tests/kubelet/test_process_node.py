@@ -16,19 +16,19 @@ from orchestrator.client.fake import FakeApi
 from orchestrator.client.kinds import CONFIGMAPS, PODS, SECRETS
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Identity
-from orchestrator.client.recorder import Recorder
-from orchestrator.kubelet.full_materials import FullMaterials
-from orchestrator.kubelet.heartbeats import Heartbeats
+from orchestrator.client.recorder import EventRecorder
+from orchestrator.kubelet.full_materials import HostVolumeManager
+from orchestrator.kubelet.heartbeats import HeartbeatScheduler
 from orchestrator.kubelet.kubelet import Kubelet
 from orchestrator.kubelet.network_prober import NetworkProber
 from orchestrator.kubelet.node import NodeConfig
-from orchestrator.kubelet.registrations import Registrations
-from orchestrator.kubelet.runtime.process.images import Images
+from orchestrator.kubelet.registrations import RegistrationLimiter
+from orchestrator.kubelet.runtime.process.images import ImagePrograms
 from orchestrator.kubelet.runtime.process.network import LoopbackNetwork
 from orchestrator.kubelet.runtime.process.runtime import ProcessRuntime
 from orchestrator.kubelet.runtime.runtime import LogOptions
-from orchestrator.kubelet.volumes.sources import Sources
-from orchestrator.kubelet.volumes.volumes import Volumes
+from orchestrator.kubelet.volumes.sources import VolumeSources
+from orchestrator.kubelet.volumes.volumes import PodVolumes
 from tests.kubelet.pods import container, manifest
 from tests.polling import wait_until
 
@@ -42,13 +42,13 @@ async def node(tmp_path: Path) -> AsyncIterator[Node]:
     async with System() as system:
         api = await system.spawn(FakeApi, name="api")
         client = Client(MailboxTransport(api, Identity("system:node:node-1")))
-        runtime = ProcessRuntime(tmp_path / "pods", Images(), LoopbackNetwork(os.getpid()))
-        sources = Sources(client, LoopClock())
+        runtime = ProcessRuntime(tmp_path / "pods", ImagePrograms(), LoopbackNetwork(os.getpid()))
+        sources = VolumeSources(client, LoopClock())
         config = NodeConfig("node-1")
-        volumes = Volumes(tmp_path / "volumes", sources)
-        materials = FullMaterials(config, await runtime.machine(), volumes, sources)
+        volumes = PodVolumes(tmp_path / "volumes", sources)
+        materials = HostVolumeManager(config, await runtime.machine(), volumes, sources)
         prober = NetworkProber(runtime, config.address)
-        shared = (Recorder(None), Registrations(), Heartbeats(LoopClock()))
+        shared = (EventRecorder(None), RegistrationLimiter(), HeartbeatScheduler(LoopClock()))
         await system.spawn(Kubelet, client, config, runtime, prober, materials, *shared, name="kubelet")
         yield client, runtime
         await system.stop_actor(system.ref("kubelet"))  # it would start the pods again

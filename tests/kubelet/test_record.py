@@ -6,15 +6,15 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.schema import schema
+from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery import merge_patch
 from orchestrator.apimachinery.encoded import decode_part, encode_part
-from orchestrator.kubelet.record import MERGED, Record
+from orchestrator.kubelet.record import MERGED_STATUS_FIELDS, PodState
 
 
-def record(status: dict[str, Any]) -> Record:
+def record(status: dict[str, Any]) -> PodState:
     metadata = {"name": "web", "namespace": "default", "uid": "1"}
-    return Record(encode_part(metadata), encode_part(status), encode_part({"spec": {"containers": []}}), 1, 0.0)
+    return PodState(encode_part(metadata), encode_part(status), encode_part({"spec": {"containers": []}}), 1, 0.0)
 
 
 @pytest.mark.parametrize(
@@ -27,16 +27,18 @@ def record(status: dict[str, Any]) -> Record:
     ],
 )
 def test_the_patch_turns_the_held_status_into_the_wanted_one(held: dict[str, Any], wanted: dict[str, Any]) -> None:
-    update = record(held).update_to(wanted)
+    update = record(held).build_status_update(wanted)
     assert update is not None
     patch = decode_part(encode_part({"patch": update.patch}))["patch"]
     assert merge_patch.apply(held, patch) == wanted == decode_part(update.status)
 
 
 def test_nothing_is_written_for_a_field_that_the_server_leaves_out() -> None:
-    assert record({"phase": "Running", "message": ""}).update_to({"phase": "Running"}) is None
+    assert record({"phase": "Running", "message": ""}).build_status_update({"phase": "Running"}) is None
 
 
 def test_the_fields_that_a_merge_patch_merges_are_those_of_the_schema() -> None:
-    fields = schema().type("", "v1", "Pod").fields["status"].type.fields
-    assert {name for name, field in fields.items() if field.type.fields or field.type.kind == "map"} == MERGED
+    fields = load_schema().type("", "v1", "Pod").fields["status"].type.fields
+    assert {
+        name for name, field in fields.items() if field.type.fields or field.type.kind == "map"
+    } == MERGED_STATUS_FIELDS

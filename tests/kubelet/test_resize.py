@@ -5,23 +5,23 @@ from __future__ import annotations
 from typing import Any
 
 from orchestrator.kubelet import action
-from orchestrator.kubelet.observed import Observed
+from orchestrator.kubelet.observed import ObservedPod
 from orchestrator.kubelet.plan import plan_pod
 from orchestrator.kubelet.pod import Resources
 from orchestrator.kubelet.resize import (
-    Resize,
+    ResizeState,
     container_size,
-    granted,
-    lacking,
-    larger,
-    noticed,
+    detect_resize,
+    explain_shortfall,
+    max_size,
+    pod_requests,
     pod_size,
-    requested,
-    restored,
-    sizes,
+    restore_resize,
+    spec_resources,
+    with_granted_resources,
 )
 from orchestrator.kubelet.runtime.runtime import ContainerSize
-from orchestrator.kubelet.status import Host, pod_status
+from orchestrator.kubelet.status import HostInfo, pod_status
 from tests.kubelet.pods import NOW, container, manifest, observed, pod, running, view
 
 SMALL = {"requests": {"cpu": "100m", "memory": "64Mi"}, "limits": {"cpu": "200m"}}
@@ -32,9 +32,9 @@ def resources(of: dict[str, Any]) -> Resources:
     return Resources(of.get("requests"), of.get("limits"))
 
 
-def resized(**fields: Any) -> tuple[Any, Observed]:
+def resized(**fields: Any) -> tuple[Any, ObservedPod]:
     """A running pod to which the node has granted more than it has."""
-    resize = Resize({"app": resources(LARGE)}, {"app": resources(SMALL)})
+    resize = ResizeState({"app": resources(LARGE)}, {"app": resources(SMALL)})
     return pod(container(resources=LARGE, **fields)), observed(running(), resize=resize)
 
 
@@ -44,17 +44,17 @@ def test_a_container_without_limits_has_those_of_its_pod() -> None:
     own, free = (container_size(spec.resources, one.resources) for one in spec.containers)
     assert own == ContainerSize(200, 100, 1024**3)
     assert free == ContainerSize(2000, 2000, 1024**3)
-    assert pod_size(spec, sizes(spec)) == ContainerSize(2000, 1000, 1024**3)
+    assert pod_size(spec, spec_resources(spec)) == ContainerSize(2000, 1000, 1024**3)
     alone = pod(container(resources=SMALL)).spec
-    assert pod_size(alone, sizes(alone)) is None
+    assert pod_size(alone, spec_resources(alone)) is None
 
 
 def test_a_spec_with_the_same_resources_is_no_resize() -> None:
     old, new = pod(container(resources=SMALL)).spec, pod(container(resources=LARGE)).spec
-    assert noticed(None, old, old) is None
-    found = noticed(None, old, new)
+    assert detect_resize(None, old, old) is None
+    found = detect_resize(None, old, new)
     assert found is not None
-    assert found.allocated == found.actuated == sizes(old)
+    assert found.allocated == found.actuated == spec_resources(old)
 
 
 def test_a_running_container_is_changed_or_restarted_as_its_policy_says() -> None:
@@ -78,22 +78,22 @@ def test_a_failed_change_waits() -> None:
 
 def test_the_status_tells_what_containers_have_and_a_new_kubelet_reads_it() -> None:
     wanted, seen = resized()
-    [status] = pod_status(wanted, seen, Host("192.0.2.1", "simulated"), NOW)["containerStatuses"]
+    [status] = pod_status(wanted, seen, HostInfo("192.0.2.1", "simulated"), NOW)["containerStatuses"]
     assert status["resources"] == SMALL
     assert status["allocatedResources"] == LARGE["requests"]
     stored = manifest(container(resources=LARGE))
     stored["status"] = {"containerStatuses": [status]}
-    found = restored(view(stored))
+    found = restore_resize(view(stored))
     assert found is not None
     assert found.actuated == {"app": resources(SMALL)}
     stored["status"]["containerStatuses"][0] |= {"resources": LARGE}
-    assert restored(view(stored)) is None
+    assert restore_resize(view(stored)) is None
 
 
 def test_a_container_that_starts_gets_what_was_granted() -> None:
     obj = manifest(container(resources=LARGE))
-    resize = Resize({"app": resources(SMALL)}, {"app": resources(SMALL)})
-    found, new = granted(view(obj), obj, resize)
+    resize = ResizeState({"app": resources(SMALL)}, {"app": resources(SMALL)})
+    found, new = with_granted_resources(view(obj), obj, resize)
     assert found.spec.containers[0].resources == resources(SMALL)
     assert new["spec"]["containers"][0]["resources"] == SMALL
 
@@ -105,41 +105,41 @@ def whole(cpu: str) -> dict[str, Any]:
 def test_a_pod_grows_before_its_containers_and_shrinks_after_them() -> None:
     """A container without limits has those of the pod, so it is changed too."""
     old, new = (pod(container(resources=SMALL), container("free"), resources=whole(cpu)) for cpu in ("1", "2"))
-    resize = Resize(sizes(new.spec), sizes(old.spec))
+    resize = ResizeState(spec_resources(new.spec), spec_resources(old.spec))
     seen = observed(running(), running("free"), resize=resize)
     assert plan_pod(new, seen, NOW).actions == (
         action.ResizePod(grow=True),
         action.ResizeContainer("free"),
         action.ResizePod(grow=False),
     )
-    assert larger(ContainerSize(1000, 500, 0), ContainerSize(900, 600, 64)) == ContainerSize(1000, 600, 0)
+    assert max_size(ContainerSize(1000, 500, 0), ContainerSize(900, 600, 64)) == ContainerSize(1000, 600, 0)
 
 
 def test_the_status_tells_what_the_pod_has_and_a_new_kubelet_reads_it() -> None:
     stored = manifest(container(resources=SMALL), container("free"), resources=whole("2"))
     wanted = view(stored)
-    old = sizes(pod(container(resources=SMALL), container("free"), resources=whole("1")).spec)
-    seen = observed(running(), running("free"), resize=Resize(sizes(wanted.spec), old))
-    status = pod_status(wanted, seen, Host("192.0.2.1", "simulated"), NOW)
+    old = spec_resources(pod(container(resources=SMALL), container("free"), resources=whole("1")).spec)
+    seen = observed(running(), running("free"), resize=ResizeState(spec_resources(wanted.spec), old))
+    status = pod_status(wanted, seen, HostInfo("192.0.2.1", "simulated"), NOW)
     assert status["resources"] == whole("1")
     assert status["allocatedResources"] == {"cpu": "2"}
     assert [one["resources"] for one in status["containerStatuses"]] == [SMALL, {}]
-    found = restored(view({**stored, "status": status}))
+    found = restore_resize(view({**stored, "status": status}))
     assert found is not None
     assert found.actuated == old
     seen.resize = None
-    status = pod_status(wanted, seen, Host("192.0.2.1", "simulated"), NOW)
+    status = pod_status(wanted, seen, HostInfo("192.0.2.1", "simulated"), NOW)
     assert status["resources"] == whole("2")
-    assert restored(view({**stored, "status": status})) is None
+    assert restore_resize(view({**stored, "status": status})) is None
 
 
 def test_a_node_grants_what_it_has_left() -> None:
     first = container("first", resources={"requests": {"cpu": "2"}})
     sidecar = container("beside", restartPolicy="Always", resources={"requests": {"cpu": "50m"}})
     spec = pod(container(resources=SMALL), initContainers=[first, sidecar]).spec
-    asked = requested(spec, sizes(spec))
+    asked = pod_requests(spec, spec_resources(spec))
     assert asked == {"cpu": 2000, "memory": 64 * 2**20}
     allocatable = {"cpu": "3", "memory": "1Gi"}
-    assert lacking(asked, {"cpu": 1000, "memory": 0}, allocatable) == ""
+    assert explain_shortfall(asked, {"cpu": 1000, "memory": 0}, allocatable) == ""
     why = "Node didn't have enough resource: cpu, requested: 2000, used: 1001, capacity: 3000"
-    assert lacking(asked, {"cpu": 1001, "memory": 0}, allocatable) == why
+    assert explain_shortfall(asked, {"cpu": 1001, "memory": 0}, allocatable) == why

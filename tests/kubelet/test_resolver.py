@@ -4,35 +4,37 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.kubelet.resolver import Resolver, read_resolver, resolver_of
+from orchestrator.kubelet.resolver import ResolverConfig, parse_resolv_conf, pod_resolver_config
 from tests.kubelet.pods import pod
 
 CLUSTER = ("10.96.0.10",)
-OF_THE_CLUSTER = Resolver(CLUSTER, ("default.svc.cluster.local", "svc.cluster.local", "cluster.local"), ("ndots:5",))
+OF_THE_CLUSTER = ResolverConfig(
+    CLUSTER, ("default.svc.cluster.local", "svc.cluster.local", "cluster.local"), ("ndots:5",)
+)
 
 
-def asked(**spec: Any) -> Resolver:
-    return resolver_of(pod(**spec), CLUSTER, "cluster.local")
+def asked(**spec: Any) -> ResolverConfig:
+    return pod_resolver_config(pod(**spec), CLUSTER, "cluster.local")
 
 
 def test_a_pod_uses_the_cluster_dns_by_default() -> None:
     assert asked() == OF_THE_CLUSTER
     assert asked(dnsPolicy="ClusterFirst") == OF_THE_CLUSTER
-    assert asked(dnsPolicy="Default") == Resolver()
+    assert asked(dnsPolicy="Default") == ResolverConfig()
 
 
 def test_a_pod_on_the_host_network_uses_the_configuration_of_the_node() -> None:
-    assert asked(hostNetwork=True) == Resolver()
+    assert asked(hostNetwork=True) == ResolverConfig()
     assert asked(hostNetwork=True, dnsPolicy="ClusterFirstWithHostNet") == OF_THE_CLUSTER
 
 
 def test_without_cluster_dns_pods_use_the_configuration_of_the_node() -> None:
-    assert resolver_of(pod(), (), "cluster.local") == Resolver()
+    assert pod_resolver_config(pod(), (), "cluster.local") == ResolverConfig()
 
 
 def test_the_search_domains_of_the_node_follow_those_of_the_cluster() -> None:
-    of_node = Resolver(("192.0.2.1",), ("corp.example.com", "cluster.local"))
-    made = resolver_of(pod(), CLUSTER, "cluster.local", of_node)
+    of_node = ResolverConfig(("192.0.2.1",), ("corp.example.com", "cluster.local"))
+    made = pod_resolver_config(pod(), CLUSTER, "cluster.local", of_node)
     assert made.servers == CLUSTER
     assert made.searches == ("default.svc.cluster.local", "svc.cluster.local", "cluster.local", "corp.example.com")
 
@@ -43,7 +45,7 @@ def test_the_policy_none_uses_only_the_dns_config_of_the_pod() -> None:
         "searches": ["a.b"],
         "options": [{"name": "ndots", "value": "2"}, {"name": "edns0"}],
     }
-    assert asked(dnsPolicy="None", dnsConfig=config) == Resolver(("192.0.2.1",), ("a.b",), ("ndots:2", "edns0"))
+    assert asked(dnsPolicy="None", dnsConfig=config) == ResolverConfig(("192.0.2.1",), ("a.b",), ("ndots:2", "edns0"))
 
 
 def test_a_dns_config_adds_entries_and_replaces_options() -> None:
@@ -60,8 +62,8 @@ def test_the_number_of_name_servers_is_limited() -> None:
 
 
 def test_a_dns_config_extends_the_configuration_of_the_node() -> None:
-    of_node = read_resolver("# a comment\nsearch old\nnameserver 192.0.2.9\nsearch a b\noptions ndots:1 rotate\n")
-    assert of_node == Resolver(("192.0.2.9",), ("a", "b"), ("ndots:1", "rotate"))
+    of_node = parse_resolv_conf("# a comment\nsearch old\nnameserver 192.0.2.9\nsearch a b\noptions ndots:1 rotate\n")
+    assert of_node == ResolverConfig(("192.0.2.9",), ("a", "b"), ("ndots:1", "rotate"))
     config = {"options": [{"name": "ndots", "value": "3"}]}
-    made = resolver_of(pod(dnsPolicy="Default", dnsConfig=config), CLUSTER, "cluster.local", of_node)
-    assert made == Resolver(("192.0.2.9",), ("a", "b"), ("ndots:3", "rotate"))
+    made = pod_resolver_config(pod(dnsPolicy="Default", dnsConfig=config), CLUSTER, "cluster.local", of_node)
+    assert made == ResolverConfig(("192.0.2.9",), ("a", "b"), ("ndots:3", "rotate"))

@@ -8,12 +8,12 @@ import pytest
 
 from orchestrator.kubelet.action import ResetContainers, RunContainer, StopContainer
 from orchestrator.kubelet.backoff import Backoff
-from orchestrator.kubelet.observed import Memory
-from orchestrator.kubelet.phase import phase_of
+from orchestrator.kubelet.observed import ContainerState
+from orchestrator.kubelet.phase import compute_phase
 from orchestrator.kubelet.plan import plan_pod
 from orchestrator.kubelet.pod import Pod
-from orchestrator.kubelet.restart import restarts
-from orchestrator.kubelet.status import Host, pod_status
+from orchestrator.kubelet.restart import should_restart
+from orchestrator.kubelet.status import HostInfo, pod_status
 from tests.kubelet.pods import NOW, container, exited, manifest, observed, pod, running, view
 
 
@@ -23,7 +23,7 @@ def rule(*codes: int, operator: str = "In", action: str = "Restart") -> dict[str
 
 def decides(code: int, *, init: bool = False, policy: str = "Never", **fields: Any) -> bool:
     wanted = pod(container(**fields), restartPolicy=policy)
-    return restarts(wanted, wanted.spec.containers[0], code, init=init)
+    return should_restart(wanted, wanted.spec.containers[0], code, init=init)
 
 
 @pytest.mark.parametrize(("policy", "codes"), [("Always", [0, 1]), ("OnFailure", [1]), ("Never", [])])
@@ -57,12 +57,12 @@ def test_a_rule_may_restart_all_containers_with_the_init_containers() -> None:
     assert (stop.name, stop.deadline) == ("b", NOW)
     seen = observed(exited("init", 0), exited("app", 9), exited("b", 137))
     assert plan_pod(wanted, seen, NOW).actions == (ResetContainers(("init-0", "app-0", "b-0")),)
-    reset = observed(memory={"init": Memory(next_attempt=1)})
+    reset = observed(memory={"init": ContainerState(next_attempt=1)})
     assert plan_pod(wanted, reset, NOW).actions == (RunContainer("init", 1),)
 
 
 def test_all_containers_wait_for_the_back_off_of_the_one_that_ended() -> None:
-    seen = observed(exited("app", 9, attempt=1), memory={"app": Memory(backoff=Backoff(10.0, NOW))})
+    seen = observed(exited("app", 9, attempt=1), memory={"app": ContainerState(backoff=Backoff(10.0, NOW))})
     plan = plan_pod(pod(RESETTING), seen, NOW + 1)
     assert (plan.actions, plan.wake_at) == ((), NOW + 10)
 
@@ -81,7 +81,7 @@ def test_restarts_are_counted_across_reboots() -> None:
 
 
 def test_a_rebooted_pod_stays_running_and_tells_of_the_lost_container() -> None:
-    assert phase_of(rebooted(), observed()) == "Running"
-    [status] = pod_status(rebooted(), observed(), Host("10.0.0.1", "docker"), NOW)["containerStatuses"]
+    assert compute_phase(rebooted(), observed()) == "Running"
+    [status] = pod_status(rebooted(), observed(), HostInfo("10.0.0.1", "docker"), NOW)["containerStatuses"]
     assert status["restartCount"] == 3
     assert status["lastState"]["terminated"]["reason"] == "ContainerStatusUnknown"

@@ -7,20 +7,20 @@ from typing import Any
 import pytest
 
 from orchestrator.apimachinery.encoded import encode
-from orchestrator.kubelet.admission import refuse
-from orchestrator.kubelet.observed import Verdict
-from orchestrator.kubelet.record import Record
-from orchestrator.kubelet.resolver import Resolver
+from orchestrator.kubelet.admission import check_admission
+from orchestrator.kubelet.observed import TerminationVerdict
+from orchestrator.kubelet.record import PodState
+from orchestrator.kubelet.resolver import ResolverConfig
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import HostPort, Processes, SandboxConfig, Sharing
-from orchestrator.kubelet.sandbox import sandbox_config, unreachable
+from orchestrator.kubelet.runtime.runtime import HostPort, PidNamespaceMode, PodSharedSettings, SandboxConfig
+from orchestrator.kubelet.sandbox import explain_unreachable_ports, sandbox_config
 from tests.kubelet.pods import NOW, container, manifest, view
 
 
 def config(*containers: dict[str, Any], name: str = "web", **spec: Any) -> SandboxConfig:
     obj = manifest(*containers, name=name, **spec)
     shared: dict[str, Any] = {"attempt": 0, "cluster_domain": "cluster.local", "handler": "kata"}
-    return sandbox_config(view(obj), obj["spec"], Resolver(), addresses=("10.0.0.1", "127.0.0.1"), **shared)
+    return sandbox_config(view(obj), obj["spec"], ResolverConfig(), addresses=("10.0.0.1", "127.0.0.1"), **shared)
 
 
 def test_the_subdomain_gives_the_domain() -> None:
@@ -47,12 +47,12 @@ def test_an_override_replaces_name_and_domain() -> None:
 @pytest.mark.parametrize(
     ("spec", "sharing"),
     [
-        ({}, Sharing(Processes.CONTAINER, False, "kata")),
-        ({"shareProcessNamespace": True}, Sharing(Processes.POD, False, "kata")),
-        ({"hostPID": True, "hostIPC": True}, Sharing(Processes.NODE, True, "kata")),
+        ({}, PodSharedSettings(PidNamespaceMode.CONTAINER, False, "kata")),
+        ({"shareProcessNamespace": True}, PodSharedSettings(PidNamespaceMode.POD, False, "kata")),
+        ({"hostPID": True, "hostIPC": True}, PodSharedSettings(PidNamespaceMode.NODE, True, "kata")),
     ],
 )
-def test_it_says_which_namespaces_are_shared(spec: dict[str, Any], sharing: Sharing) -> None:
+def test_it_says_which_namespaces_are_shared(spec: dict[str, Any], sharing: PodSharedSettings) -> None:
     assert config(**spec).sharing == sharing
 
 
@@ -75,13 +75,13 @@ def test_the_kernel_takes_host_ports_to_pods_within_an_ip_family() -> None:
     ports = [HostPort(80, 80, "TCP", address) for address in ("127.0.0.1", "::", "::1")]
     text = "Nothing answers at host port [::]:80, because the pod has no IPv6 address"
     loopback = "Nothing answers at host port [::1]:80, because the kernel forwards nothing that is sent to ::1"
-    assert list(unreachable(ports, ["10.0.0.1"])) == [text, loopback]
-    assert list(unreachable(ports, ["10.0.0.1", "fd00::1"])) == [loopback]
+    assert list(explain_unreachable_ports(ports, ["10.0.0.1"])) == [text, loopback]
+    assert list(explain_unreachable_ports(ports, ["10.0.0.1", "fd00::1"])) == [loopback]
 
 
 @pytest.mark.parametrize(("name", "refused"), [("net/ipv4/tcp_syncookies", False), ("net.core.somaxconn", True)])
 def test_a_pod_with_an_unsafe_sysctl_is_refused(name: str, refused: bool) -> None:
     obj = encode(manifest(securityContext={"sysctls": [{"name": name, "value": "1"}]}))
-    verdict = refuse(Record(obj.metadata, obj.status, obj.rest, 1, NOW), {})
-    expected = Verdict("SysctlForbidden", f'forbidden sysctl: "{name}" not allowlisted')
+    verdict = check_admission(PodState(obj.metadata, obj.status, obj.rest, 1, NOW), {})
+    expected = TerminationVerdict("SysctlForbidden", f'forbidden sysctl: "{name}" not allowlisted')
     assert verdict == (expected if refused else None)

@@ -12,9 +12,9 @@ import pytest
 
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import NODES, PODS
-from orchestrator.composition.cluster import Cluster
-from orchestrator.composition.shutdown import shut_down
-from orchestrator.composition.stopping import Stopping
+from orchestrator.composition.cluster import ClusterRuntime
+from orchestrator.composition.shutdown import shut_down_nodes
+from orchestrator.composition.stopping import PodStopOptions
 from orchestrator.daemon.config import ClusterConfig
 from tests.kubelet.static.test_manifests import WEB
 
@@ -25,34 +25,38 @@ MESSAGE = "Pod was terminated in response to imminent node shutdown."
 
 
 @asynccontextmanager
-async def started(settings: dict[str, Any]) -> AsyncIterator[Cluster]:
+async def started(settings: dict[str, Any]) -> AsyncIterator[ClusterRuntime]:
     behaviours = [
         {"image": "stubborn", "stopSeconds": 1000},
         {"image": "done", "runSeconds": 1},
         {"image": "*", "stopSeconds": 4},
     ]
-    async with Cluster(ClusterConfig(runtime="simulated", behaviours=behaviours, kubelet=settings), seed=1) as cluster:
+    async with ClusterRuntime(
+        ClusterConfig(runtime="simulated", behaviours=behaviours, kubelet=settings), seed=1
+    ) as cluster:
         await asyncio.sleep(2)
         yield cluster
     cluster.node_factory.world.close()
 
 
-async def create(cluster: Cluster, name: str, image: str, **spec: Any) -> None:
+async def create(cluster: ClusterRuntime, name: str, image: str, **spec: Any) -> None:
     spec |= {"nodeName": "node-1", "containers": [{"name": "app", "image": image}]}
     await cluster.client.create(
         PODS, {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}, "default"
     )
 
 
-def begin(cluster: Cluster) -> asyncio.Task[None]:
-    return asyncio.create_task(shut_down([cluster.system.ref("nodes/node-1")], Stopping(600), cluster.system.clock))
+def begin(cluster: ClusterRuntime) -> asyncio.Task[None]:
+    return asyncio.create_task(
+        shut_down_nodes([cluster.system.ref("nodes/node-1")], PodStopOptions(600), cluster.system.clock)
+    )
 
 
-async def statuses(cluster: Cluster) -> dict[str, Any]:
+async def statuses(cluster: ClusterRuntime) -> dict[str, Any]:
     return {pod["metadata"]["name"]: pod["status"] for pod in (await cluster.client.list(PODS)).objects()}
 
 
-async def ends(cluster: Cluster) -> dict[str, float]:
+async def ends(cluster: ClusterRuntime) -> dict[str, float]:
     """Shut down; after how many seconds the container of each pod ended."""
     await asyncio.sleep(2)
     began = cluster.system.clock.time()
@@ -108,5 +112,5 @@ async def test_it_ends_in_time_without_the_api_server() -> None:
         await asyncio.sleep(1)
         await cluster.system.stop_actor(cluster.system.ref("server"))
         await asyncio.wait_for(begin(cluster), 20)
-        [pod] = cluster.node_factory.simulated["node-1"].held()
+        [pod] = cluster.node_factory.simulated["node-1"].pods_nowait()
         assert pod.containers[0].finished_at

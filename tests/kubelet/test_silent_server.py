@@ -14,14 +14,14 @@ from orchestrator.client.fake import FakeApi
 from orchestrator.client.kinds import PODS
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Identity, Request, Response
-from orchestrator.client.recorder import Recorder
-from orchestrator.kubelet.heartbeats import Heartbeats
+from orchestrator.client.recorder import EventRecorder
+from orchestrator.kubelet.heartbeats import HeartbeatScheduler
 from orchestrator.kubelet.kubelet import Kubelet
-from orchestrator.kubelet.materials import BareMaterials
+from orchestrator.kubelet.materials import MinimalVolumeManager
 from orchestrator.kubelet.messages import Describe
 from orchestrator.kubelet.node import NodeConfig
 from orchestrator.kubelet.prober import SimulatedProber
-from orchestrator.kubelet.registrations import Registrations
+from orchestrator.kubelet.registrations import RegistrationLimiter
 from orchestrator.kubelet.runtime.behaviour import Behaviours
 from orchestrator.kubelet.runtime.simulated import SimulatedWorld
 from orchestrator.store.protocol import Refusal
@@ -52,8 +52,8 @@ async def test_the_kubelet_goes_on_working_and_finds_its_server_again(registered
     async with System(seed=1) as system:
         cable = Cable(await system.spawn(lambda: api, name="api"), Identity("system:node:node-1"))
         cable.cut = not registered
-        parts = (Client(cable), NodeConfig("node-1"), runtime, SimulatedProber(runtime), BareMaterials())
-        shared = (Recorder(None), Registrations(), Heartbeats(LoopClock()))
+        parts = (Client(cable), NodeConfig("node-1"), runtime, SimulatedProber(runtime), MinimalVolumeManager())
+        shared = (EventRecorder(None), RegistrationLimiter(), HeartbeatScheduler(LoopClock()))
         kubelet = await system.spawn(lambda: Kubelet(*parts, *shared))
         await asyncio.sleep(1)
         cable.cut = True

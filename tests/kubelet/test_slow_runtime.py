@@ -10,10 +10,10 @@ import pytest
 
 from orchestrator.client.kinds import NODES, PODS
 from orchestrator.client.node_usage import NodeStats
-from orchestrator.kubelet.prober import Answer
+from orchestrator.kubelet.prober import ProbeResult
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import Notify, PodFigures, RuntimePod, Sandbox, SandboxConfig
+from orchestrator.kubelet.runtime.runtime import Notify, PodMetrics, RuntimePod, Sandbox, SandboxConfig
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
 from orchestrator.kubelet.skewed_clock import SkewedClock
 from tests.kubelet.harness import KubeletHarness
@@ -59,9 +59,9 @@ class SlowRuntime(SimulatedRuntime):
         self._check()
         return await super().pods()
 
-    async def figures(self) -> list[PodFigures]:
+    async def collect_stats(self) -> list[PodMetrics]:
         self._check()
-        return await super().figures()
+        return await super().collect_stats()
 
     def _check(self) -> None:
         if self.problem:
@@ -98,10 +98,10 @@ class SlowProber:
     healthy = True
     asked = 0
 
-    async def ask(self, *probe: Any, **place: str) -> Answer:
+    async def ask(self, *probe: Any, **place: str) -> ProbeResult:
         self.asked += 1
         await asyncio.sleep(self.seconds)
-        return Answer(self.healthy)
+        return ProbeResult(self.healthy)
 
 
 @pytest.fixture
@@ -132,8 +132,8 @@ async def test_a_deleted_pod_that_ended_well_has_a_last_status(node: SlowRuntime
     before = node.fake_api.requests["patch pods/status"]
     pod = await node.client.get(PODS, "web", "default")
     pod["metadata"] |= {"deletionTimestamp": "2026-01-01T00:00:34Z", "deletionGracePeriodSeconds": 30}
-    node.fake_api._commit("core/pods/default/web", pod)  # the fake itself knows no grace period
-    node.fake_api._tell()
+    node.fake_api._commit_object("core/pods/default/web", pod)  # the fake itself knows no grace period
+    node.fake_api._publish_events()
     await asyncio.sleep(START_SECONDS)
     assert node.fake_api.requests["patch pods/status"] == before + 1
     assert await node.runtime.pods() == []
@@ -158,8 +158,8 @@ async def test_a_container_whose_stop_signal_is_late_has_its_whole_grace_period(
     await asyncio.sleep(2 * START_SECONDS)
     pod = await node.client.get(PODS, "web", "default")
     pod["metadata"] |= {"deletionTimestamp": "2026-01-01T00:00:09Z", "deletionGracePeriodSeconds": 5}
-    node.fake_api._commit("core/pods/default/web", pod)
-    node.fake_api._tell()
+    node.fake_api._commit_object("core/pods/default/web", pod)
+    node.fake_api._publish_events()
     await asyncio.sleep(20)
     signalled, killed = times
     assert killed - signalled == pytest.approx(5, abs=0.1)

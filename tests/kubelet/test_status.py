@@ -7,16 +7,16 @@ from typing import Any
 from msgspec.structs import replace
 
 from orchestrator.kubelet.backoff import Backoff
-from orchestrator.kubelet.observed import Failure, Memory, Observed, Verdict
+from orchestrator.kubelet.observed import ContainerState, ObservedPod, StartFailure, TerminationVerdict
 from orchestrator.kubelet.pod import Pod
-from orchestrator.kubelet.probe import begin
-from orchestrator.kubelet.status import Host, pod_status
+from orchestrator.kubelet.probe import initial_probing_state
+from orchestrator.kubelet.status import HostInfo, pod_status
 from tests.kubelet.pods import NOW, container, deleted, exited, manifest, observed, pod, running, view
 
-HOST = Host("192.0.2.1", "simulated")
+HOST = HostInfo("192.0.2.1", "simulated")
 
 
-def status(wanted: Pod, seen: Observed, now: float = NOW) -> dict[str, Any]:
+def status(wanted: Pod, seen: ObservedPod, now: float = NOW) -> dict[str, Any]:
     return pod_status(wanted, seen, HOST, now)
 
 
@@ -78,7 +78,7 @@ def test_a_transition_time_changes_only_with_the_status_of_its_condition() -> No
 
 
 def test_a_container_in_its_back_off_is_waiting_and_its_exit_is_the_last_state() -> None:
-    seen = observed(exited(attempt=1), memory={"app": Memory(backoff=Backoff(10.0, NOW - 1))})
+    seen = observed(exited(attempt=1), memory={"app": ContainerState(backoff=Backoff(10.0, NOW - 1))})
     found = status(pod(), seen)["containerStatuses"][0]
     assert found["state"]["waiting"]["reason"] == "CrashLoopBackOff"
     assert found["state"]["waiting"]["message"].startswith(
@@ -89,8 +89,8 @@ def test_a_container_in_its_back_off_is_waiting_and_its_exit_is_the_last_state()
 
 
 def test_a_failed_pull_shows_its_error_and_then_its_back_off() -> None:
-    failure = Failure("ErrImagePull", "no such image", NOW, "ImagePullBackOff", NOW + 10)
-    seen = observed(memory={"app": Memory(failure=failure)})
+    failure = StartFailure("ErrImagePull", "no such image", NOW, "ImagePullBackOff", NOW + 10)
+    seen = observed(memory={"app": ContainerState(failure=failure)})
     reasons = [status(pod(), seen, now)["containerStatuses"][0]["state"]["waiting"]["reason"] for now in (NOW, NOW + 2)]
     assert reasons == ["ErrImagePull", "ImagePullBackOff"]
 
@@ -104,14 +104,14 @@ def test_a_pod_that_never_restarts_succeeds_or_fails_with_its_containers() -> No
 
 
 def test_a_pod_that_the_kubelet_ended_is_failed_with_its_reason() -> None:
-    found = status(pod(), observed(exited(code=137), verdict=Verdict("DeadlineExceeded", "too long")))
+    found = status(pod(), observed(exited(code=137), verdict=TerminationVerdict("DeadlineExceeded", "too long")))
     assert (found["phase"], found["reason"], found["message"]) == ("Failed", "DeadlineExceeded", "too long")
 
 
 def test_a_readiness_probe_that_has_not_passed_keeps_the_pod_unready() -> None:
     wanted = pod(container(readinessProbe={"tcpSocket": {"port": 80}}))
-    probing = begin(wanted.spec.containers[0], NOW)
-    found = status(wanted, observed(running(), memory={"app": Memory(probing=probing)}))
+    probing = initial_probing_state(wanted.spec.containers[0], NOW)
+    found = status(wanted, observed(running(), memory={"app": ContainerState(probing=probing)}))
     assert (found["phase"], condition(found, "Ready")["status"]) == ("Running", "False")
     assert found["containerStatuses"][0]["started"] is True
 
@@ -144,7 +144,7 @@ def test_a_restarted_container_shows_the_exit_of_the_previous_attempt() -> None:
 
 
 def test_a_pod_of_a_node_with_two_addresses_has_two_as_well() -> None:
-    host = Host("192.0.2.1", "simulated", "fd00::1")
+    host = HostInfo("192.0.2.1", "simulated", "fd00::1")
     seen = observed(running())
     assert seen.sandbox is not None
     found = pod_status(pod(), replace(seen, sandbox=replace(seen.sandbox, ipv6="fd00::9")), host, NOW)

@@ -8,13 +8,19 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.schema import Type, schema
+from orchestrator.api.schema import Type, load_schema
 from orchestrator.kubelet.runtime.cri.support import SUPPORT as CRI
 from orchestrator.kubelet.runtime.docker.support import SUPPORT as DOCKER
 from orchestrator.kubelet.runtime.process.support import SUPPORT as PROCESS
 from orchestrator.kubelet.runtime.process.support import SUPPORT_WITHOUT_NETWORK
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
-from orchestrator.kubelet.support import GROUPS, KUBELET, Support, refusals, unenforced
+from orchestrator.kubelet.support import (
+    CONTAINER_GROUPS,
+    RUNTIME_INDEPENDENT_FIELDS,
+    RuntimeSupport,
+    unenforced_fields,
+    unsupported_fields,
+)
 
 RESOURCES = ("cpu", "memory", "ephemeral-storage")
 """Other resources keep a pod from nodes that do not have them."""
@@ -36,10 +42,11 @@ def leaves(kind: Type, path: str) -> Iterator[str]:
 
 def every_field() -> set[str]:
     """All fields of a pod spec in Kubernetes' schema; ``containers`` stands for all three kinds."""
-    spec = schema().type("", "v1", "Pod").fields["spec"].type
+    spec = load_schema().type("", "v1", "Pod").fields["spec"].type
     found = leaves(spec, "")
     return {
-        f"containers{path[len(group) :]}" if (group := path.partition(".")[0]) in GROUPS else path for path in found
+        f"containers{path[len(group) :]}" if (group := path.partition(".")[0]) in CONTAINER_GROUPS else path
+        for path in found
     }
 
 
@@ -48,9 +55,9 @@ def declared(path: str, prefixes: Any) -> int:
 
 
 @pytest.mark.parametrize("support", REAL.values(), ids=REAL)
-def test_every_field_of_the_schema_is_declared_once(support: Support) -> None:
+def test_every_field_of_the_schema_is_declared_once(support: RuntimeSupport) -> None:
     excepted = (*support.refused, *support.unenforced)
-    said = (*KUBELET, *(path for path in support.served if path not in excepted), *excepted)
+    said = (*RUNTIME_INDEPENDENT_FIELDS, *(path for path in support.served if path not in excepted), *excepted)
     fields = every_field()
     assert len(fields) > 250
     assert {path for path in fields if declared(path, said) != 1} == set()
@@ -75,9 +82,11 @@ def spec(security: dict[str, Any] | None = None, **fields: Any) -> dict[str, Any
 
 
 def test_a_refusal_names_the_field_and_the_reason() -> None:
-    assert refusals(spec(hostUsers=False), DOCKER) == ["spec.hostUsers: Docker has no user namespaces for single pods"]
+    assert unsupported_fields(spec(hostUsers=False), DOCKER) == [
+        "spec.hostUsers: Docker has no user namespaces for single pods"
+    ]
     debugger = [{"name": "d", "volumeMounts": [{"name": "v", "mountPath": "/v", "recursiveReadOnly": "Enabled"}]}]
-    assert refusals(spec(ephemeralContainers=debugger), DOCKER) == [
+    assert unsupported_fields(spec(ephemeralContainers=debugger), DOCKER) == [
         "spec.ephemeralContainers.volumeMounts.recursiveReadOnly: Docker mounts below a read-only mount stay writable"
     ]
 
@@ -93,15 +102,15 @@ def test_a_refusal_names_the_field_and_the_reason() -> None:
 )
 def test_values_that_ask_for_nothing_are_fine(fields: dict[str, Any]) -> None:
     for support in REAL.values():
-        assert refusals(spec(**fields), support) == unenforced(spec(**fields), support) == []
+        assert unsupported_fields(spec(**fields), support) == unenforced_fields(spec(**fields), support) == []
 
 
 def test_restrictions_that_processes_evade_are_told() -> None:
-    [problem] = unenforced(spec({"readOnlyRootFilesystem": True}), PROCESS)
+    [problem] = unenforced_fields(spec({"readOnlyRootFilesystem": True}), PROCESS)
     assert problem.startswith("spec.containers.securityContext.readOnlyRootFilesystem: ")
-    assert unenforced(spec({"readOnlyRootFilesystem": True}), DOCKER) == []
+    assert unenforced_fields(spec({"readOnlyRootFilesystem": True}), DOCKER) == []
 
 
 def test_the_token_that_every_pod_gets_is_not_told() -> None:
     mounts = [{"name": "kube-api-access-x1y2z", "mountPath": "/var/run/secrets", "readOnly": True}]
-    assert unenforced({"containers": [{"name": "a", "volumeMounts": mounts}]}, PROCESS) == []
+    assert unenforced_fields({"containers": [{"name": "a", "volumeMounts": mounts}]}, PROCESS) == []

@@ -7,7 +7,7 @@ import weakref
 
 import pytest
 
-from orchestrator.memory.collector import SKIPPED_PASSES, WORTHWHILE_OBJECTS, PassSkipper
+from orchestrator.memory.collector import SKIPPED_PASSES, WORTHWHILE_OBJECTS, GcPassSkipper
 
 
 class Collector:
@@ -16,7 +16,7 @@ class Collector:
     def __init__(self) -> None:
         self.frozen = 0
         self.unfrozen = 0
-        self.skipper = PassSkipper(self.freeze, self.unfreeze)
+        self.skipper = GcPassSkipper(self.freeze, self.unfreeze)
 
     def freeze(self) -> None:
         self.frozen += 1
@@ -27,9 +27,9 @@ class Collector:
     def examines(self, found: int = 0, generation: int = 0) -> bool:
         """Start a pass; whether it examined new objects."""
         before = self.frozen
-        self.skipper.observe("start", {"generation": generation, "collected": 0})
+        self.skipper.on_gc_pass("start", {"generation": generation, "collected": 0})
         examined = self.frozen == before
-        self.skipper.observe("stop", {"generation": generation, "collected": found if examined else 0})
+        self.skipper.on_gc_pass("stop", {"generation": generation, "collected": found if examined else 0})
         return examined
 
 
@@ -66,7 +66,7 @@ def test_after_the_burst_objects_are_unfrozen_and_the_next_pass_runs() -> None:
     collector = Collector()
     collector.examines()
     assert not collector.examines()
-    collector.skipper.rest()
+    collector.skipper.stop_skipping()
     assert collector.unfrozen == 1
     assert collector.examines()
 
@@ -76,13 +76,13 @@ def test_cyclic_garbage_of_a_burst_is_freed_by_a_full_collection_after_it() -> N
     class Cycle:
         pass
 
-    skipper = PassSkipper()
+    skipper = GcPassSkipper()
     before = gc.get_threshold()
     gc.set_threshold(1000, 20, 100)
-    skipper.begin()
-    skipper.begin()
+    skipper.install()
+    skipper.install()
     try:
-        assert gc.callbacks.count(skipper.observe) == 1
+        assert gc.callbacks.count(skipper.on_gc_pass) == 1
         kept = [[number] for number in range(3000)]
         watched = weakref.WeakSet[Cycle]()
         cycle = Cycle()
@@ -92,9 +92,9 @@ def test_cyclic_garbage_of_a_burst_is_freed_by_a_full_collection_after_it() -> N
         kept += [[number] for number in range(3000)]
         assert len(watched) == 1
         assert gc.get_freeze_count() > 0
-        skipper.rest()
+        skipper.stop_skipping()
         gc.collect()
         assert len(watched) == 0
     finally:
-        gc.callbacks.remove(skipper.observe)
+        gc.callbacks.remove(skipper.on_gc_pass)
         gc.set_threshold(*before)

@@ -6,11 +6,11 @@ import asyncio
 from collections.abc import Callable
 
 from actors import System
-from orchestrator.memory.allocator import trim
-from orchestrator.memory.collector import PassSkipper
-from orchestrator.memory.housekeeper import CHECK_SECONDS, Housekeeper
+from orchestrator.memory.allocator import trim_heap
+from orchestrator.memory.collector import GcPassSkipper
+from orchestrator.memory.housekeeper import CHECK_SECONDS, MemoryHousekeeper
 from orchestrator.memory.large_pages import LargePages
-from orchestrator.memory.policy import Dedicated
+from orchestrator.memory.policy import DedicatedMemoryPolicy
 
 
 class Process:
@@ -20,7 +20,7 @@ class Process:
         self.seconds = 0.0
         self.trimmed = 0
         self.unfrozen = 0
-        self.skipper = PassSkipper(lambda: None, self._unfreeze)
+        self.skipper = GcPassSkipper(lambda: None, self._unfreeze)
 
     def _unfreeze(self) -> None:
         self.unfrozen += 1
@@ -29,7 +29,7 @@ class Process:
         return self.seconds
 
     async def in_thread(self, work: Callable[[], object]) -> None:
-        if work is trim:
+        if work is trim_heap:
             self.trimmed += 1
         else:
             work()
@@ -48,21 +48,23 @@ class Pages(LargePages):
         self.left = left
         self.forgotten = 0
 
-    def due(self) -> bool:
+    def is_merge_due(self) -> bool:
         return self.left > 0
 
-    def join(self) -> int:
+    def merge(self) -> int:
         self.left -= 1
         return 0
 
-    def forget(self) -> None:
+    def clear_caches(self) -> None:
         self.forgotten += 1
 
 
 async def test_free_pages_are_returned_once_after_each_burst() -> None:
     process = Process()
     async with System("process") as system:
-        await system.spawn(Housekeeper, process.cpu, process.in_thread, Dedicated(process.skipper, Pages(0)))
+        await system.spawn(
+            MemoryHousekeeper, process.cpu, process.in_thread, DedicatedMemoryPolicy(process.skipper, Pages(0))
+        )
         await asyncio.sleep(CHECK_SECONDS / 2)
         assert await process.run(0.9) == 0
         assert await process.run(0.4) == 0, "not idle yet"
@@ -77,7 +79,9 @@ async def test_free_pages_are_returned_once_after_each_burst() -> None:
 async def test_a_burst_may_span_two_intervals() -> None:
     process = Process()
     async with System("process") as system:
-        await system.spawn(Housekeeper, process.cpu, process.in_thread, Dedicated(process.skipper, Pages(0)))
+        await system.spawn(
+            MemoryHousekeeper, process.cpu, process.in_thread, DedicatedMemoryPolicy(process.skipper, Pages(0))
+        )
         await asyncio.sleep(CHECK_SECONDS / 2)
         assert await process.run(0.0) == 1, "the start"
         assert await process.run(0.3) == 1
@@ -89,7 +93,9 @@ async def test_a_burst_may_span_two_intervals() -> None:
 async def test_pages_are_merged_at_each_check_while_that_is_due() -> None:
     process, pages = Process(), Pages(2)
     async with System("process") as system:
-        await system.spawn(Housekeeper, process.cpu, process.in_thread, Dedicated(process.skipper, pages))
+        await system.spawn(
+            MemoryHousekeeper, process.cpu, process.in_thread, DedicatedMemoryPolicy(process.skipper, pages)
+        )
         await asyncio.sleep(CHECK_SECONDS / 2)
         for left in (1, 0, 0):
             await process.run(0.9)
@@ -102,7 +108,9 @@ async def test_pages_are_merged_at_each_check_while_that_is_due() -> None:
 async def test_frozen_objects_are_released_at_each_check_of_an_idle_process() -> None:
     process = Process()
     async with System("process") as system:
-        await system.spawn(Housekeeper, process.cpu, process.in_thread, Dedicated(process.skipper, Pages(0)))
+        await system.spawn(
+            MemoryHousekeeper, process.cpu, process.in_thread, DedicatedMemoryPolicy(process.skipper, Pages(0))
+        )
         await asyncio.sleep(CHECK_SECONDS / 2)
         for share, unfrozen in ((0.9, 0), (0.4, 0), (0.1, 1), (0.1, 2), (0.4, 2)):
             await process.run(share)

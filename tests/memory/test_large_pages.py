@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from orchestrator.memory.large_pages import (
-    GROWN_BYTES,
-    LARGE_BYTES,
+    GROWTH_BYTES,
+    LARGE_PAGE_BYTES,
     MADV_COLLAPSE,
     MIN_BYTES,
     LargePages,
@@ -26,14 +26,14 @@ FILLED = bytes(range(256)) * (mmap.PAGESIZE // 256)
 
 @pytest.fixture
 def memory() -> Iterator[mmap.mmap]:
-    with mmap.mmap(-1, PAGES * LARGE_BYTES, mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS) as memory:
+    with mmap.mmap(-1, PAGES * LARGE_PAGE_BYTES, mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS) as memory:
         yield memory
 
 
 def joined(pages: LargePages) -> int:
     """Merge everything that can be merged in this process. Returns how many pages were tried."""
     total = 0
-    while found := pages.join():
+    while found := pages.merge():
         total += found
     return total
 
@@ -51,11 +51,11 @@ def test_merged_memory_lies_on_large_pages(memory: mmap.mmap) -> None:
     before = large_bytes()
     found = joined(pages)
     address = ctypes.addressof(ctypes.c_char.from_buffer(memory))
-    aligned = -(-address // LARGE_BYTES) * LARGE_BYTES
-    if pages._libc.madvise(aligned, LARGE_BYTES, MADV_COLLAPSE) != 0:
+    aligned = -(-address // LARGE_PAGE_BYTES) * LARGE_PAGE_BYTES
+    if pages._libc.madvise(aligned, LARGE_PAGE_BYTES, MADV_COLLAPSE) != 0:
         pytest.skip("this kernel merges no pages")
     assert found >= PAGES - 1
-    assert large_bytes() - before >= (PAGES - 1) * LARGE_BYTES
+    assert large_bytes() - before >= (PAGES - 1) * LARGE_PAGE_BYTES
 
 
 def test_memory_in_use_is_merged_once_and_keeps_its_content(memory: mmap.mmap) -> None:
@@ -66,7 +66,7 @@ def test_memory_in_use_is_merged_once_and_keeps_its_content(memory: mmap.mmap) -
     assert joined(pages) >= PAGES - 1, "all but the unaligned ends"
     assert joined(pages) == 0
     assert all(memory[start : start + mmap.PAGESIZE] == FILLED for start in range(0, len(memory), mmap.PAGESIZE))
-    pages.forget()
+    pages.clear_caches()
     assert joined(pages) >= PAGES - 1
 
 
@@ -77,21 +77,21 @@ def test_partly_used_memory_does_not_grow(memory: mmap.mmap) -> None:
         memory[start] = 1
     before = resident_bytes()
     joined(pages)
-    assert resident_bytes() - before < LARGE_BYTES
+    assert resident_bytes() - before < LARGE_PAGE_BYTES
 
 
 def test_a_merge_is_due_when_the_process_has_grown_and_stopped_growing(monkeypatch: pytest.MonkeyPatch) -> None:
     pages = LargePages()
     resident = MIN_BYTES
     monkeypatch.setattr("orchestrator.memory.large_pages.resident_bytes", lambda: resident)
-    assert not pages.due()
-    assert not pages.due(), "too small"
+    assert not pages.is_merge_due()
+    assert not pages.is_merge_due(), "too small"
     for _ in range(3):
         resident += 200 << 20
-        assert not pages.due(), "still growing"
-    assert pages.due()
+        assert not pages.is_merge_due(), "still growing"
+    assert pages.is_merge_due()
     joined(pages)
-    assert not pages.due(), "everything is merged"
-    resident += GROWN_BYTES
-    assert not pages.due(), "still growing"
-    assert pages.due()
+    assert not pages.is_merge_due(), "everything is merged"
+    resident += GROWTH_BYTES
+    assert not pages.is_merge_due(), "still growing"
+    assert pages.is_merge_due()

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 import pytest
 
 from orchestrator import Cluster
-from orchestrator.memory.policy import CPYTHON_THRESHOLDS, EMBEDDED_THRESHOLDS, Embedded
+from orchestrator.memory.policy import CPYTHON_THRESHOLDS, EMBEDDED_THRESHOLDS, EmbeddedMemoryPolicy
 
 
 @pytest.fixture
@@ -18,7 +18,7 @@ def own(monkeypatch: pytest.MonkeyPatch) -> Iterator[tuple[int, int, int]]:
     """The thresholds of a fresh interpreter; this test session has raised its own."""
     before = gc.get_threshold()
     gc.set_threshold(*CPYTHON_THRESHOLDS[0])
-    monkeypatch.setattr("orchestrator.embedding.cluster.EMBEDDED", Embedded())
+    monkeypatch.setattr("orchestrator.embedding.cluster.EMBEDDED", EmbeddedMemoryPolicy())
     yield CPYTHON_THRESHOLDS[0]
     gc.set_threshold(*before)
 
@@ -48,7 +48,7 @@ async def test_a_cluster_that_fails_to_start_restores_the_thresholds(
     async def fail(cluster: Cluster) -> None:
         raise RuntimeError("it cannot be used")
 
-    monkeypatch.setattr(Cluster, "_until_usable", fail)
+    monkeypatch.setattr(Cluster, "_wait_until_usable", fail)
     with pytest.raises(RuntimeError, match="it cannot be used"):
         async with Cluster(clock="virtual"):
             pytest.fail("it has not started")

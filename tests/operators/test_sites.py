@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 import yaml
 
-from orchestrator.apiserver.certs import make_ca, make_serving
+from orchestrator.apiserver.certs import make_ca, make_serving_cert
 from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.space import Space
 from tests.operators.building import SITES, image, sites
@@ -34,7 +34,7 @@ def manifests() -> str:
     """Those of the operator, with a certificate for its webhooks."""
     now = datetime.datetime.now(datetime.UTC)
     authority = make_ca(now)
-    serving = make_serving(authority, now, ["webhooks.sites.svc"])
+    serving = make_serving_cert(authority, now, ["webhooks.sites.svc"])
     secret = {
         "apiVersion": "v1",
         "kind": "Secret",

@@ -11,7 +11,7 @@ from typing import Any
 
 import yaml
 
-from orchestrator.api.schema import Resource, schema
+from orchestrator.api.schema import Resource, load_schema
 
 HERE = Path(__file__).parent
 NAMESPACE = "oracle"
@@ -59,7 +59,7 @@ def manifests() -> list[dict[str, Any]]:
 
 def resource_of(manifest: dict[str, Any]) -> Resource:
     group, _, version = manifest["apiVersion"].rpartition("/")
-    found = schema().kind(group, version, manifest["kind"])
+    found = load_schema().kind(group, version, manifest["kind"])
     assert found is not None, manifest["kind"]
     return found
 

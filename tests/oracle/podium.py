@@ -14,12 +14,12 @@ from typing import Any
 
 from actors import System
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.http.door import HttpDoor
+from orchestrator.apiserver.http.door import HttpServer
 from orchestrator.apiserver.server import ApiServer
-from orchestrator.composition.pki import Pki, prepare
+from orchestrator.composition.pki import Pki, load_or_create_pki
 from orchestrator.daemon.config import ClusterConfig
 from orchestrator.daemon.ports import free_port
-from orchestrator.store.log import Log
+from orchestrator.store.log import StoreLog
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.sqlite_log import SqliteLog
 from orchestrator.store.store import Store
@@ -28,14 +28,14 @@ from tests.oracle.groups import GROUPS
 from tests.oracle.record import Server
 
 
-async def _serve(pki: Pki, log: Log, port: int, ready: threading.Event, stop: asyncio.Event) -> None:
+async def _serve(pki: Pki, log: StoreLog, port: int, ready: threading.Event, stop: asyncio.Event) -> None:
     config = ServerConfig(service_cidr="10.96.0.0/12")
     async with System("oracle") as system:
         store = await system.spawn(lambda: Store(log), name="store")
         api = await system.spawn(
             lambda: ApiServer(store, config, tokens=pki.tokens, client_ca=pki.ca_certificate), name="apiserver"
         )
-        await system.spawn(lambda: HttpDoor(api, config, host="127.0.0.1", port=port, tls=pki.tls), name="door")
+        await system.spawn(lambda: HttpServer(api, config, host="127.0.0.1", port=port, tls=pki.tls), name="door")
         ready.set()
         await stop.wait()
 
@@ -46,7 +46,7 @@ def serving(directory: Path, *, on_disk: bool = False) -> Iterator[Server]:
     port = free_port()
     url = f"https://127.0.0.1:{port}"
     config = ClusterConfig(data_dir=directory, listen=("127.0.0.1", port), runtime="simulated")
-    pki = prepare(config, url, time.time())
+    pki = load_or_create_pki(config, url, time.time())
     loop, ready, stop = asyncio.new_event_loop(), threading.Event(), asyncio.Event()
     log = SqliteLog(directory / "log.sqlite") if on_disk else MemoryLog()
     thread = threading.Thread(target=loop.run_until_complete, args=(_serve(pki, log, port, ready, stop),), daemon=True)

@@ -22,28 +22,35 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.raft.entry import Entry, HardState, Mark
+from orchestrator.raft.entry import HardState, LogEntry, LogPosition
 from orchestrator.store import snapshot_file
-from orchestrator.store.batch import Damaged, decode_batch, encode_batch
+from orchestrator.store.batch import BatchDamaged, decode_batch, encode_batch
 from orchestrator.store.commands import (
     Command,
-    CompactTo,
-    Grant,
-    Revoke,
-    Transact,
-    Write,
+    CompactCommand,
+    GrantLeaseCommand,
+    RevokeLeaseCommand,
+    TxnCommand,
+    WriteCommand,
     decode_command,
     encode_command,
 )
 from orchestrator.store.errors import LogError
 from orchestrator.store.gateway.errors import GatewayError
-from orchestrator.store.gateway.http import Connection, Request
-from orchestrator.store.gateway.messages import PutRequest, TxnRequest, decode
-from orchestrator.store.machine import Machine
-from orchestrator.store.protocol import Change, Compare, Relation, Target
-from orchestrator.store.snapshot import Unreadable, dump, load
+from orchestrator.store.gateway.http import GatewayConnection, GatewayRequest
+from orchestrator.store.gateway.messages import PutRequest, TxnRequest, decode_request
+from orchestrator.store.machine import StateMachine
+from orchestrator.store.protocol import Change, Compare, CompareRelation, CompareTarget
+from orchestrator.store.snapshot import UnreadableSnapshot, dump_snapshot, load_snapshot
 from orchestrator.store.sqlite_log import SqliteLog
-from orchestrator.store.wire import Confirm, Confirmed, Forward, Placed, decode_wire, encode_wire
+from orchestrator.store.wire import (
+    ForwardProposal,
+    ForwardReply,
+    ReadIndexReply,
+    ReadIndexRequest,
+    decode_wire,
+    encode_wire,
+)
 from tests.store.gateway.wire import Wire
 from tests.store.older import write_log
 
@@ -105,14 +112,14 @@ async def make_bases(root: Path) -> list[Base]:
         await log.open()
         last = 0
         for step in range(1, appends + 1):
-            entries = [Entry(last + i, 1, dice.randbytes(dice.choice((20, 700, 5_000)))) for i in range(1, 3)]
+            entries = [LogEntry(last + i, 1, dice.randbytes(dice.choice((20, 700, 5_000)))) for i in range(1, 3)]
             await log.append(HardState(1, 1, last), entries)
             last = entries[-1].index
             if step == snapshot_at:
-                await log.save_snapshot(Mark(last, 1), [dice.randbytes(3_000), dice.randbytes(10)])
+                await log.save_snapshot(LogPosition(last, 1), [dice.randbytes(3_000), dice.randbytes(10)])
                 await log.truncate(last)
             if step == tidy_at:
-                await log.tidy()
+                await log.checkpoint()
         folder = root / f"base-{number}"
         shutil.copytree(path.parent, folder)
         await log.close()
@@ -127,7 +134,10 @@ async def _older_base(root: Path, older: int) -> Base:
     dice = random.Random(older)
     folder = root / f"older-{older}"
     appends = [
-        (HardState(1, 1, index - 2), [Entry(index - 1, 1, dice.randbytes(700)), Entry(index, 1, dice.randbytes(20))])
+        (
+            HardState(1, 1, index - 2),
+            [LogEntry(index - 1, 1, dice.randbytes(700)), LogEntry(index, 1, dice.randbytes(20))],
+        )
         for index in range(2, 20, 2)
     ]
     folder.mkdir()
@@ -164,30 +174,34 @@ async def fuzz_log(dice: random.Random, base: Base, folder: Path) -> None:
         raise Violation(f"{base.folder.name}, {path.name}: opened, and holds something else than was written")
 
 
-def machine() -> Machine:
-    made = Machine()
+def machine() -> StateMachine:
+    made = StateMachine()
     for command in COMMANDS:
         made.apply(command)
     return made
 
 
 COMMANDS: list[Command] = [
-    Grant(1, 60_000),
-    Write(2, [Change(f"k/{i}", (b"meta %d" % i, b"x" * 100, b"rest"), None, {"f": "v"}) for i in range(5)], "r1"),
-    Write(3, [Change("k/1", (None, b"new", None)), Change("k/2", None), Change("k/9", (b"y" * 300,), 0, None, 1)]),
-    Transact(4, [Compare("k/3", Target.VERSION, Relation.EQUAL, 1)], [Change("k/3", None)], [], "r2"),
-    CompactTo(5, 3),
-    Write(6, [Change("k/2", (b"back",)), Change("k/9", (b"z",))]),
-    Revoke(7, 1),
+    GrantLeaseCommand(1, 60_000),
+    WriteCommand(
+        2, [Change(f"k/{i}", (b"meta %d" % i, b"x" * 100, b"rest"), None, {"f": "v"}) for i in range(5)], "r1"
+    ),
+    WriteCommand(
+        3, [Change("k/1", (None, b"new", None)), Change("k/2", None), Change("k/9", (b"y" * 300,), 0, None, 1)]
+    ),
+    TxnCommand(4, [Compare("k/3", CompareTarget.VERSION, CompareRelation.EQUAL, 1)], [Change("k/3", None)], [], "r2"),
+    CompactCommand(5, 3),
+    WriteCommand(6, [Change("k/2", (b"back",)), Change("k/9", (b"z",))]),
+    RevokeLeaseCommand(7, 1),
 ]
 
 
 def fuzz_snapshot_file(dice: random.Random, chunks: list[bytes], folder: Path) -> None:
     folder.mkdir()
     path = folder / "snapshot"
-    path.write_bytes(mutate(dice, b"".join(snapshot_file.frame(chunks))))
+    path.write_bytes(mutate(dice, b"".join(snapshot_file.frame_chunks(chunks))))
     try:
-        found = list(snapshot_file.read(path))
+        found = list(snapshot_file.read_snapshot_file(path))
     except snapshot_file.SnapshotDamaged:
         return
     if found != chunks:
@@ -195,22 +209,22 @@ def fuzz_snapshot_file(dice: random.Random, chunks: list[bytes], folder: Path) -
 
 
 def fuzz_chunks(dice: random.Random, chunks: list[bytes]) -> None:
-    """Damage that no checksum finds: the bytes are loaded as some state, or ``Unreadable`` is raised."""
+    """Damage that no checksum finds: the bytes are loaded as some state, or ``UnreadableSnapshot`` is raised."""
     at = dice.randrange(len(chunks))
     harmed = [*chunks[:at], mutate(dice, chunks[at]), *chunks[at + 1 :]]
     try:
-        list(dump(load(harmed)))
-    except Unreadable:
+        list(dump_snapshot(load_snapshot(harmed)))
+    except UnreadableSnapshot:
         return
 
 
 def fuzz_batch(dice: random.Random) -> None:
-    entries = [Entry(i, 2, dice.randbytes(dice.choice((0, 3, 80)))) for i in range(4, 4 + dice.randrange(4))]
+    entries = [LogEntry(i, 2, dice.randbytes(dice.choice((0, 3, 80)))) for i in range(4, 4 + dice.randrange(4))]
     state = HardState(2, 1, 3)
     harmed = mutate(dice, encode_batch(state, entries)[0])
     try:
         found = decode_batch(harmed)
-    except Damaged:
+    except BatchDamaged:
         return
     if (found.state, found.entries) != (state, entries):
         raise Violation("a batch was read, and holds something else than was written")
@@ -238,15 +252,15 @@ def fuzz_request(dice: random.Random) -> None:
     """Send damaged requests to the HTTP server in pieces. It must answer them, or refuse them and close the
     connection."""
 
-    def serve(request: Request) -> None:
+    def serve(request: GatewayRequest) -> None:
         try:
-            decode(request.body, dice.choice((PutRequest, TxnRequest)))
+            decode_request(request.body, dice.choice((PutRequest, TxnRequest)))
         except GatewayError:
-            request.answer(b"refused", 400)
+            request.respond(b"refused", 400)
         else:
-            request.answer(b"done")
+            request.respond(b"done")
 
-    wire = Wire(Connection(serve, lambda _: None))
+    wire = Wire(GatewayConnection(serve, lambda _: None))
     sent = mutate(dice, dice.choice(REQUESTS) + dice.choice(REQUESTS))
     while sent and not wire.closed:
         size = dice.randint(1, len(sent))
@@ -261,7 +275,12 @@ def fuzz_request(dice: random.Random) -> None:
 def fuzz_wire(dice: random.Random) -> None:
     """Damage a message between members. The decoder must return a message or refuse it."""
     message: Any = dice.choice(
-        (Forward(1, 2, 3, b"payload"), Placed(1, 2, 3, 4, 5), Confirm(1, 2, 3), Confirmed(1, 2, 3, 4))
+        (
+            ForwardProposal(1, 2, 3, b"payload"),
+            ForwardReply(1, 2, 3, 4, 5),
+            ReadIndexRequest(1, 2, 3),
+            ReadIndexReply(1, 2, 3, 4),
+        )
     )
     try:
         decode_wire(mutate(dice, encode_wire(message)))
@@ -272,7 +291,7 @@ def fuzz_wire(dice: random.Random) -> None:
 async def run(first: int, seeds: int, root: Path) -> str:
     """The first violation, or ""."""
     bases = await make_bases(root)
-    chunks = list(dump(machine()))
+    chunks = list(dump_snapshot(machine()))
     folder = root / "case"
     kinds: list[Callable[[random.Random], Awaitable[None] | None]] = [
         lambda dice: fuzz_log(dice, dice.choice(bases), folder),

@@ -23,7 +23,7 @@ from struct import Struct
 from typing import Any
 
 from actors import Mailbox, Ref, System, child
-from orchestrator.store.connection import connect_prompt
+from orchestrator.store.connection import connect_inline
 from orchestrator.store.protocol import Batch, Change, Get
 from orchestrator.store.sqlite_log import RESERVED_BYTES, SqliteLog
 from orchestrator.store.store import Store
@@ -49,7 +49,7 @@ def content(writer: int, counter: int) -> bytes:
 async def live(path: Path, acknowledged: list[int], pipe: int, *, served: bool) -> None:
     """Check the log, then write until killed. Each acknowledged put is reported through ``pipe``."""
     async with System() as system:
-        log = SqliteLog(path, reserved_bytes=RESERVED_BYTES, connect=connect_prompt) if served else SqliteLog(path)
+        log = SqliteLog(path, reserved_bytes=RESERVED_BYTES, connect=connect_inline) if served else SqliteLog(path)
         store = await system.spawn(child(Store, log, name="store", mailbox=Mailbox(8192), later=8192))
         found = (await store.ask(Get([f"k/{writer}" for writer in range(WRITERS)]), timeout=HANG_SECONDS)).values
         counters = [_ACK.unpack_from(value.parts[0])[1] if value is not None else 0 for value in found]

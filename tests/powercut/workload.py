@@ -10,9 +10,9 @@ from copy import deepcopy
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from orchestrator.raft.entry import Entry, HardState, Mark
+from orchestrator.raft.entry import HardState, LogEntry, LogPosition
 from orchestrator.store.errors import LogFailed
-from orchestrator.store.log import Recovered
+from orchestrator.store.log import RecoveredLog
 from orchestrator.store.sqlite_log import SqliteLog
 from tests.store.older import write_log
 
@@ -29,9 +29,9 @@ class Content:
     """The content of a log as a reader sees it."""
 
     state: HardState = field(default_factory=HardState)
-    mark: Mark = field(default_factory=Mark)
+    mark: LogPosition = field(default_factory=LogPosition)
     chunks: list[bytes] = field(default_factory=list)
-    entries: list[Entry] = field(default_factory=list)
+    entries: list[LogEntry] = field(default_factory=list)
     """The entries after ``mark``."""
 
 
@@ -47,7 +47,7 @@ class Workload:
     def begin_older(self, path: str) -> None:
         """Create a log in an older format."""
         dice = self._random
-        entries = [Entry(n, 1, dice.randbytes(dice.choice((0, 40, 5_000)))) for n in range(1, dice.randint(2, 40))]
+        entries = [LogEntry(n, 1, dice.randbytes(dice.choice((0, 40, 5_000)))) for n in range(1, dice.randint(2, 40))]
         cuts = sorted(dice.randrange(len(entries)) for _ in range(dice.randint(0, 3)))
         ends = [*cuts, len(entries)]
         appends = [(HardState(1, 1, 0), entries[start:end]) for start, end in zip([0, *cuts], ends, strict=True)]
@@ -55,7 +55,7 @@ class Workload:
         snapshot = (1, 1, [chunk]) if dice.random() < 0.5 else None
         write_log(Path(path), dice.choice((1, 2)), appends, snapshot)
         kept = entries if snapshot is None else entries[1:]
-        mark, chunks = (Mark(), list[bytes]()) if snapshot is None else (Mark(1, 1), [chunk])
+        mark, chunks = (LogPosition(), list[bytes]()) if snapshot is None else (LogPosition(1, 1), [chunk])
         self.sure = Content(HardState(1, 1, 0), mark, chunks, kept)
         self.perhaps = deepcopy(self.sure)
 
@@ -69,7 +69,7 @@ class Workload:
                 return
             self.sure = self.perhaps
 
-    async def verify(self, log: SqliteLog, found: Recovered) -> None:
+    async def verify(self, log: SqliteLog, found: RecoveredLog) -> None:
         """Raises ``Violation`` if the log has neither ``sure`` nor ``perhaps``. Otherwise its content becomes
         ``sure``."""
         chunks = [chunk async for chunk in log.read_snapshot()]
@@ -88,7 +88,7 @@ class Workload:
         elif dice < 0.85:
             await self._snapshot(log)
         else:
-            await log.tidy()
+            await log.checkpoint()
 
     async def _append(self, log: SqliteLog) -> None:
         content, dice = self.perhaps, self._random
@@ -98,7 +98,7 @@ class Workload:
             # As after a change of the leader: replace entries that were not committed.
             term, first = term + 1, dice.randint(content.entries[0].index, last)
         size = dice.choice((0, 40, 900, 5_000, 30_000))
-        new = [Entry(first + n, term, dice.randbytes(size)) for n in range(dice.randint(0, 3))]
+        new = [LogEntry(first + n, term, dice.randbytes(size)) for n in range(dice.randint(0, 3))]
         content.state = HardState(term, dice.randint(0, 3), content.mark.index)
         if new:
             content.entries = [entry for entry in content.entries if entry.index < first] + new
@@ -108,7 +108,7 @@ class Workload:
     async def _snapshot(self, log: SqliteLog) -> None:
         content, dice = self.perhaps, self._random
         at = dice.choice(content.entries)
-        content.mark = Mark(at.index, at.term)
+        content.mark = LogPosition(at.index, at.term)
         content.chunks = [dice.randbytes(dice.choice((10, 3_000, 40_000))) for _ in range(dice.randint(1, 3))]
         content.entries = [entry for entry in content.entries if entry.index > at.index]
         await log.save_snapshot(content.mark, content.chunks)

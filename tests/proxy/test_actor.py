@@ -10,16 +10,16 @@ from functools import partial
 from ipaddress import IPv4Network
 
 from actors import child
-from orchestrator.apimachinery.addresses import pool_of
+from orchestrator.apimachinery.addresses import parse_address_pool
 from orchestrator.client.kinds import ENDPOINTSLICES, EVENTS, SERVICES
-from orchestrator.proxy.actor import Proxy
+from orchestrator.proxy.actor import ServiceProxy
 from orchestrator.proxy.addresses import LoopbackAddresses, ServiceAddresses
 from orchestrator.proxy.dataplane import SimulatedDataplane
 from orchestrator.proxy.errors import RulesError
-from orchestrator.proxy.portals import Endpoint, Front, Place, Portal
+from orchestrator.proxy.portals import Endpoint, Frontend, ProxyLocation, ServicePort
 from tests.harness import FakeApiHarness
 
-FRONT = Front("TCP", "127.96.0.9", 80)
+FRONT = Frontend("TCP", "127.96.0.9", 80)
 
 
 class ProxyHarness(FakeApiHarness):
@@ -38,21 +38,21 @@ class ProxyHarness(FakeApiHarness):
         await self.client.create(ENDPOINTSLICES, obj, "default")
 
     def behind(self) -> tuple[str, ...]:
-        return tuple(endpoint.address for endpoint in self.dataplane.portals[FRONT].endpoints)
+        return tuple(endpoint.address for endpoint in self.dataplane.service_ports[FRONT].endpoints)
 
 
 class Translator:
     """Records what is translated for pods, and refuses while ``problem`` is set."""
 
     def __init__(self) -> None:
-        self.fronts: list[Front] = []
+        self.fronts: list[Frontend] = []
         self.problem = ""
 
-    async def put(self, portals: Sequence[Portal], pods: Mapping[str, Collection[str]]) -> None:
+    async def install_rules(self, service_ports: Sequence[ServicePort], pods: Mapping[str, Collection[str]]) -> None:
         if self.problem:
             raise RulesError(self.problem)
         self.pods = pods
-        self.fronts = [portal.front for portal in portals]
+        self.fronts = [portal.frontend for portal in service_ports]
 
 
 @asynccontextmanager
@@ -65,7 +65,9 @@ async def start_proxy(
     async with ProxyHarness.start() as harness:
         harness.dataplane = dataplane
         recorder = await harness.start_recorder("kube-proxy")
-        factory = partial(Proxy, harness.create_informers(), recorder, Place(), lambda random, clock: dataplane)
+        factory = partial(
+            ServiceProxy, harness.create_informers(), recorder, ProxyLocation(), lambda random, clock: dataplane
+        )
         await harness.system.spawn(child(factory, translator, addresses, pool), name="proxy")
         yield harness
 
@@ -82,7 +84,7 @@ async def test_portals_follow_the_service_and_its_slices() -> None:
         assert on.behind() == ("10.0.0.2",)
         await on.client.delete(SERVICES, "web", "default")
         await on.settle()
-        assert on.dataplane.portals == {}
+        assert on.dataplane.service_ports == {}
 
 
 async def test_an_address_is_limited_once_it_is_that_of_the_load_balancer() -> None:
@@ -92,17 +94,17 @@ async def test_an_address_is_limited_once_it_is_that_of_the_load_balancer() -> N
         await on.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec}, "default")
         await on.endpoints("web-1", "10.0.0.1")
         await on.settle()
-        front = Front("TCP", "192.0.2.7", 80)
-        assert on.dataplane.portals[front].sources == ()
+        front = Frontend("TCP", "192.0.2.7", 80)
+        assert on.dataplane.service_ports[front].source_ranges == ()
         status = {"loadBalancer": {"ingress": [{"ip": front.address}]}}
         await on.client.patch(SERVICES, "web", "default", {"status": status}, subresource="status")
         await on.settle()
-        assert on.dataplane.portals[front].sources == ("203.0.113.0/24",)
+        assert on.dataplane.service_ports[front].source_ranges == ("203.0.113.0/24",)
 
 
 async def test_the_address_of_another_load_balancer_need_not_be_one_of_this_machine() -> None:
     dataplane = SimulatedDataplane()
-    dataplane.taken[Front("TCP", "192.0.2.7", 80)] = OSError(errno.EADDRNOTAVAIL, "no such address")
+    dataplane.unavailable[Frontend("TCP", "192.0.2.7", 80)] = OSError(errno.EADDRNOTAVAIL, "no such address")
     async with start_proxy(dataplane) as on:
         ports = [{"name": "http", "port": 80}]
         spec = {
@@ -115,7 +117,7 @@ async def test_the_address_of_another_load_balancer_need_not_be_one_of_this_mach
         await on.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec, "status": status}, "default")
         await on.endpoints("web-1", "10.0.0.1")
         await on.settle()
-        assert on.dataplane.portals.keys() == {FRONT}
+        assert on.dataplane.service_ports.keys() == {FRONT}
         assert (await on.client.list(EVENTS)).objects() == []
 
 
@@ -123,10 +125,10 @@ async def test_this_machine_has_the_addresses_of_its_own_load_balancers() -> Non
     included: list[set[str]] = []
 
     class Addresses(LoopbackAddresses):
-        async def include(self, addresses: Collection[str]) -> None:
+        async def set_extra_addresses(self, addresses: Collection[str]) -> None:
             included.append(set(addresses))
 
-    async with start_proxy(SimulatedDataplane(), addresses=Addresses(), pool=pool_of("192.0.2.7")) as on:
+    async with start_proxy(SimulatedDataplane(), addresses=Addresses(), pool=parse_address_pool("192.0.2.7")) as on:
         spec = {"type": "LoadBalancer", "clusterIP": FRONT.address, "ports": [{"name": "http", "port": 80}]}
         status = {"loadBalancer": {"ingress": [{"ip": "192.0.2.7"}, {"ip": "192.0.2.8"}]}}
         await on.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec, "status": status}, "default")
@@ -141,18 +143,18 @@ async def test_nothing_listens_for_a_service_without_endpoints() -> None:
     async with start_proxy(SimulatedDataplane()) as on:
         await on.service()
         await on.settle()
-        assert on.dataplane.portals == {}
+        assert on.dataplane.service_ports == {}
         await on.endpoints("web-1", "10.0.0.1")
         await on.settle()
         assert on.behind() == ("10.0.0.1",)
         await on.client.delete(ENDPOINTSLICES, "web-1", "default")
         await on.settle()
-        assert on.dataplane.portals == {}
+        assert on.dataplane.service_ports == {}
 
 
 async def test_a_port_in_use_causes_one_event_and_is_retried() -> None:
     dataplane = SimulatedDataplane()
-    dataplane.taken[FRONT] = "address already in use"
+    dataplane.unavailable[FRONT] = "address already in use"
     async with start_proxy(dataplane) as on:
         await on.service()
         await on.endpoints("web-1", "10.0.0.1")
@@ -160,9 +162,9 @@ async def test_a_port_in_use_causes_one_event_and_is_retried() -> None:
         events = (await on.client.list(EVENTS)).objects()
         assert [event["count"] for event in events] == [1]
         assert events[0]["message"] == "cannot listen on TCP 127.96.0.9:80: address already in use"
-        dataplane.taken.clear()
+        dataplane.unavailable.clear()
         await on.settle(6.0)
-        assert FRONT in dataplane.portals
+        assert FRONT in dataplane.service_ports
 
 
 async def test_a_restarted_proxy_opens_all_portals_again() -> None:
@@ -172,7 +174,7 @@ async def test_a_restarted_proxy_opens_all_portals_again() -> None:
         await on.settle()
         assert on.system.kill("proxy")
         await on.settle(3.0)
-        assert on.dataplane.portals[FRONT].endpoints == (Endpoint("10.0.0.1", 8080),)
+        assert on.dataplane.service_ports[FRONT].endpoints == (Endpoint("10.0.0.1", 8080),)
 
 
 async def test_the_kernel_translates_for_pods_what_they_can_reach() -> None:
@@ -185,10 +187,10 @@ async def test_the_kernel_translates_for_pods_what_they_can_reach() -> None:
         assert translator.fronts == []
         await on.endpoints("web-1", "10.0.0.1")
         await on.settle()
-        assert (translator.fronts, dataplane.portals[front].translated) == ([front], True)
+        assert (translator.fronts, dataplane.service_ports[front].uses_dnat) == ([front], True)
         await on.endpoints("web-2", "127.0.0.1")
         await on.settle()
-        assert (translator.fronts, dataplane.portals[front].translated) == ([], False)
+        assert (translator.fronts, dataplane.service_ports[front].uses_dnat) == ([], False)
 
 
 async def test_the_kernel_alone_serves_ports_of_sctp() -> None:
@@ -203,7 +205,7 @@ async def test_the_kernel_alone_serves_ports_of_sctp() -> None:
         await on.endpoints("web-1", "10.0.0.1")
         await on.settle()
         assert sorted(front.protocol for front in translator.fronts) == ["SCTP", "TCP"]
-        assert [front.protocol for front in dataplane.portals] == ["TCP"]
+        assert [front.protocol for front in dataplane.service_ports] == ["TCP"]
 
 
 async def test_refused_rules_for_pods_are_tried_again() -> None:
@@ -215,7 +217,7 @@ async def test_refused_rules_for_pods_are_tried_again() -> None:
         await on.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec}, "default")
         await on.endpoints("web-1", "10.0.0.1")
         await on.settle()
-        assert not dataplane.portals[front].translated
+        assert not dataplane.service_ports[front].uses_dnat
         translator.problem = ""
         await on.settle(6.0)
-        assert dataplane.portals[front].translated
+        assert dataplane.service_ports[front].uses_dnat

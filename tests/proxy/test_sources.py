@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from orchestrator.proxy.portals import Place, portals
-from orchestrator.proxy.sources import admits
+from orchestrator.proxy.portals import ProxyLocation, build_service_ports
+from orchestrator.proxy.sources import is_client_allowed
 
-PLACE = Place(node_addresses=("127.0.0.1", "198.51.100.1"))
+PLACE = ProxyLocation(node_addresses=("127.0.0.1", "198.51.100.1"))
 BALANCER, SIX, CLUSTER = "192.0.2.7", "2001:db8::7", "10.96.0.9"
 
 
@@ -25,9 +25,9 @@ def limits(*ranges: str, **ingress: str) -> dict[tuple[str, int], tuple[str, ...
     held = [{"ip": address, "ipMode": "VIP", **ingress} for address in (BALANCER, SIX, CLUSTER)]
     status = {"loadBalancer": {"ingress": held}}
     service: dict[str, Any] = {"metadata": {"namespace": "default", "name": "web"}, "spec": spec, "status": status}
-    made = portals(service, [], PLACE)
+    made = build_service_ports(service, [], PLACE)
     assert len(made) == 7, "two cluster addresses, three external ones and two of the node"
-    return {(front.address, front.port): portal.sources for front, portal in made.items() if portal.sources}
+    return {(front.address, front.port): portal.source_ranges for front, portal in made.items() if portal.source_ranges}
 
 
 def test_only_the_addresses_of_the_load_balancer_itself_are_limited() -> None:
@@ -53,5 +53,5 @@ def test_nothing_is_limited_without_a_range_or_by_one_of_all_addresses_or_for_a_
     [("203.0.113.5", True), ("203.0.114.5", False), ("2001:db8::1", False), ("fe80::1%eth0", False), ("", False)],
 )
 def test_a_client_is_admitted_by_its_address(client: str, expected: bool) -> None:
-    assert admits(("203.0.113.0/24",), client) is expected
-    assert admits((), client)
+    assert is_client_allowed(("203.0.113.0/24",), client) is expected
+    assert is_client_allowed((), client)

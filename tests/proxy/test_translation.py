@@ -7,16 +7,16 @@ import re
 
 import pytest
 
-from orchestrator.proxy.nftables.ruleset import Ruleset, changes, replacement
-from orchestrator.proxy.portals import Endpoint, Front, Portal, is_translatable
-from orchestrator.proxy.translation import translation
+from orchestrator.proxy.nftables.ruleset import Ruleset, build_diff_commands, build_replace_commands
+from orchestrator.proxy.portals import Endpoint, Frontend, ServicePort, supports_dnat
+from orchestrator.proxy.translation import build_dnat_ruleset
 from tests.proxy.nftables.loading import Kernel
 
 ONE, TWO = Endpoint("10.0.0.1", 8080), Endpoint("10.0.0.2", 8080)
-FRONT = Front("TCP", "10.96.0.7", 80)
+FRONT = Frontend("TCP", "10.96.0.7", 80)
 
 
-def reached(rules: Ruleset, front: Front, client: str = "10.0.0.9") -> set[str]:
+def reached(rules: Ruleset, front: Frontend, client: str = "10.0.0.9") -> set[str]:
     """Where the kernel may send a client: endpoints, "listener" or "nowhere"."""
     key = f"{front.address} . {front.protocol.lower()} . {front.port}"
 
@@ -59,36 +59,38 @@ def reached(rules: Ruleset, front: Front, client: str = "10.0.0.9") -> set[str]:
 )
 def test_only_addresses_that_pods_reach_are_translated(front: str, endpoints: list[str], expected: bool) -> None:
     behind = tuple(Endpoint(address, 80) for address in endpoints)
-    assert is_translatable(Portal(Front("TCP", front, 80), "default/web", behind)) is expected
+    assert supports_dnat(ServicePort(Frontend("TCP", front, 80), "default/web", behind)) is expected
 
 
 def test_all_addresses_of_a_service_lead_to_its_endpoints() -> None:
-    node = Front("TCP", "10.112.0.1", 30080)
-    rules = translation(Portal(front, "default/web", (ONE, TWO)) for front in (FRONT, node))
+    node = Frontend("TCP", "10.112.0.1", 30080)
+    rules = build_dnat_ruleset(ServicePort(front, "default/web", (ONE, TWO)) for front in (FRONT, node))
     assert reached(rules, FRONT) == reached(rules, node) == {"10.0.0.1:8080", "10.0.0.2:8080"}
 
 
 def test_a_pod_that_would_be_sent_to_itself_goes_to_the_listener() -> None:
-    rules = translation([Portal(FRONT, "default/web", (ONE, TWO))])
+    rules = build_dnat_ruleset([ServicePort(FRONT, "default/web", (ONE, TWO))])
     assert reached(rules, FRONT, ONE.address) == {"listener", "10.0.0.2:8080"}
 
 
 def test_services_without_affinity_have_no_chains_of_their_own() -> None:
-    fronts = [Front("TCP", f"10.96.0.{number}", 80) for number in range(1, 200)]
-    many = translation(Portal(front, "default/web", (ONE, TWO)) for front in fronts)
-    assert many.chains == translation([Portal(FRONT, "default/web", (ONE, TWO))]).chains
+    fronts = [Frontend("TCP", f"10.96.0.{number}", 80) for number in range(1, 200)]
+    many = build_dnat_ruleset(ServicePort(front, "default/web", (ONE, TWO)) for front in fronts)
+    assert many.chains == build_dnat_ruleset([ServicePort(FRONT, "default/web", (ONE, TWO))]).chains
 
 
 def test_the_endpoints_may_depend_on_the_node_of_a_pod() -> None:
     near = (("a", (ONE,)), ("b", ()))
-    rules = translation([Portal(FRONT, "default/web", (ONE, TWO), near=near)], {"a": ["10.0.0.5"], "b": ["10.0.0.6"]})
+    rules = build_dnat_ruleset(
+        [ServicePort(FRONT, "default/web", (ONE, TWO), endpoints_by_node=near)], {"a": ["10.0.0.5"], "b": ["10.0.0.6"]}
+    )
     asked = {client: reached(rules, FRONT, client) for client in ("10.0.0.5", "10.0.0.6", "10.0.0.7")}
     everything = {"10.0.0.1:8080", "10.0.0.2:8080"}
     assert asked == {"10.0.0.5": {"10.0.0.1:8080"}, "10.0.0.6": {"nowhere"}, "10.0.0.7": everything}
 
 
 def test_session_affinity_remembers_the_clients_of_each_endpoint() -> None:
-    rules = translation([Portal(FRONT, "default/web", (ONE, TWO), affinity_seconds=60)])
+    rules = build_dnat_ruleset([ServicePort(FRONT, "default/web", (ONE, TWO), affinity_seconds=60)])
     assert reached(rules, FRONT) == {"10.0.0.1:8080", "10.0.0.2:8080"}
     first, second, _ = rules.chains["service/default/web/tcp/10.96.0.7/80"]
     for rule, address in ((first, "10.0.0.1"), (second, "10.0.0.2")):
@@ -99,52 +101,52 @@ def test_session_affinity_remembers_the_clients_of_each_endpoint() -> None:
         assert address in target
 
 
-def drawn(choose: random.Random, number: int) -> Portal:
+def drawn(choose: random.Random, number: int) -> ServicePort:
     every = [Endpoint(f"10.0.0.{at}", 8080) for at in range(9)]
     endpoints = tuple(sorted(choose.sample(every, choose.randint(1, 4))))
     near = (("a", endpoints[:1]), ("b", endpoints[1:])) if choose.random() < 0.1 else ()
     affinity = 60 if choose.random() < 0.1 else 0
-    return Portal(Front("TCP", f"10.96.0.{number}", 80), f"default/web-{number}", endpoints, affinity, near)
+    return ServicePort(Frontend("TCP", f"10.96.0.{number}", 80), f"default/web-{number}", endpoints, affinity, near)
 
 
 def test_rules_after_a_thousand_random_changes_equal_those_from_scratch() -> None:
     choose, kernel, held = random.Random(18), Kernel(), Ruleset()
-    portals: dict[int, Portal] = {}
+    portals: dict[int, ServicePort] = {}
     for turn in range(1000):
         number = choose.randrange(12)
         if number in portals and choose.random() < 0.3:
             del portals[number]
         else:
             portals[number] = drawn(choose, number)
-        wanted = translation(portals.values())
-        kernel.load(changes("inet t", held, wanted))
+        wanted = build_dnat_ruleset(portals.values())
+        kernel.load(build_diff_commands("inet t", held, wanted))
         held = wanted
         if turn % 50 == 49:
             fresh = Kernel()
-            fresh.load(replacement("inet t", translation(portals.values())))
+            fresh.load(build_replace_commands("inet t", build_dnat_ruleset(portals.values())))
             assert (kernel.chains, kernel.lookups) == (fresh.chains, fresh.lookups)
             for one in portals.values():
-                assert reached(held, one.front) == {f"{each.address}:{each.port}" for each in one.endpoints}
+                assert reached(held, one.frontend) == {f"{each.address}:{each.port}" for each in one.endpoints}
 
 
 def test_each_family_has_rules_of_its_own() -> None:
-    front, pod = Front("TCP", "fd00::7", 80), Endpoint("fd00:1::2", 8080)
-    four, six = Portal(FRONT, "default/web", (ONE,)), Portal(front, "default/web", (pod,))
-    rules, kernel = translation([six, four]), Kernel()
-    kernel.load(replacement("inet t", rules))
+    front, pod = Frontend("TCP", "fd00::7", 80), Endpoint("fd00:1::2", 8080)
+    four, six = ServicePort(FRONT, "default/web", (ONE,)), ServicePort(front, "default/web", (pod,))
+    rules, kernel = build_dnat_ruleset([six, four]), Kernel()
+    kernel.load(build_replace_commands("inet t", rules))
     assert rules.chains["services"] == (
         "ip daddr . meta l4proto . th dport vmap @fronts",
         "ip6 daddr . meta l4proto . th dport vmap @six/fronts",
     )
     assert rules.lookups["six/fronts"].elements == {"fd00::7 . tcp . 80": "goto six/choose/1"}
     assert rules.lookups["six/at/0"].elements == {"fd00::7 . tcp . 80": "fd00:1::2 . 8080"}
-    assert {name: one for name, one in rules.lookups.items() if "six" not in name} == translation([four]).lookups
+    assert {name: one for name, one in rules.lookups.items() if "six" not in name} == build_dnat_ruleset([four]).lookups
 
 
 def test_session_affinity_and_the_pods_of_a_node_have_the_family_of_the_service() -> None:
-    front, pod = Front("TCP", "fd00::7", 80), Endpoint("fd00:1::2", 8080)
-    portal = Portal(front, "default/web", (pod,), 60, (("a", (pod,)),))
-    rules = translation([portal], {"a": ["10.0.0.5", "fd00:1::5"]})
+    front, pod = Frontend("TCP", "fd00::7", 80), Endpoint("fd00:1::2", 8080)
+    portal = ServicePort(front, "default/web", (pod,), 60, (("a", (pod,)),))
+    rules = build_dnat_ruleset([portal], {"a": ["10.0.0.5", "fd00:1::5"]})
     assert rules.lookups["six/pods/a"].elements == {"fd00:1::5": ""}
     name = "endpoint/default/web/80/tcp/fd00_1__2/8080"
     assert rules.chains[name] == (
@@ -154,10 +156,10 @@ def test_session_affinity_and_the_pods_of_a_node_have_the_family_of_the_service(
 
 
 def test_a_limited_address_drops_other_clients_and_leaves_the_rules_of_others_alone() -> None:
-    node = Front("TCP", "10.112.0.1", 30080)
-    limited = Portal(FRONT, "default/web", (ONE, TWO), sources=("10.0.0.0/30", "192.0.2.7/32"))
-    other = Portal(node, "default/web", (ONE, TWO))
-    rules, before = translation([limited, other]), translation([other])
+    node = Frontend("TCP", "10.112.0.1", 30080)
+    limited = ServicePort(FRONT, "default/web", (ONE, TWO), source_ranges=("10.0.0.0/30", "192.0.2.7/32"))
+    other = ServicePort(node, "default/web", (ONE, TWO))
+    rules, before = build_dnat_ruleset([limited, other]), build_dnat_ruleset([other])
     first, *_ = rules.chains["service/default/web/tcp/10.96.0.7/80"]
     assert first == "ip saddr != { 10.0.0.0/30, 192.0.2.7/32 } drop"
     assert reached(rules, node) == {"10.0.0.1:8080", "10.0.0.2:8080"}
@@ -165,4 +167,4 @@ def test_a_limited_address_drops_other_clients_and_leaves_the_rules_of_others_al
 
 
 def test_without_portals_there_are_no_rules() -> None:
-    assert not translation([])
+    assert not build_dnat_ruleset([])

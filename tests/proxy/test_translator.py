@@ -8,22 +8,22 @@ from pathlib import Path
 import pytest
 
 from orchestrator.proxy.errors import RulesError
-from orchestrator.proxy.nftables.bridges import Bridges
-from orchestrator.proxy.nftables.kernel import Table
-from orchestrator.proxy.portals import Endpoint, Front, Portal
-from orchestrator.proxy.translator import PodTranslator
+from orchestrator.proxy.nftables.bridges import BridgeNetfilter
+from orchestrator.proxy.nftables.kernel import NftablesTable
+from orchestrator.proxy.portals import Endpoint, Frontend, ServicePort
+from orchestrator.proxy.translator import NftablesDnatInstaller
 
 ONE, TWO = Endpoint("10.0.0.1", 53), Endpoint("10.0.0.2", 53)
-FRONT = Front("UDP", "10.96.0.7", 53)
+FRONT = Frontend("UDP", "10.96.0.7", 53)
 
 
-class Hidden(Bridges):
+class Hidden(BridgeNetfilter):
     """Bridges of a kernel without ``br_netfilter`` if ``problem`` is set."""
 
     problem = ""
     exposed: tuple[str, ...] = ()
 
-    def expose(self, pods: Iterable[str]) -> list[str]:
+    def enable_for_pods(self, pods: Iterable[str]) -> list[str]:
         if self.problem:
             raise RulesError(self.problem)
         self.exposed = tuple(pods)
@@ -33,11 +33,11 @@ class Hidden(Bridges):
 class TranslatorHarness:
     def __init__(self, folder: Path) -> None:
         self.commands: list[str] = []
-        self.ended: list[tuple[Front, Endpoint]] = []
+        self.ended: list[tuple[Frontend, Endpoint]] = []
         self.bridges = Hidden()
-        self.translator = PodTranslator(Table("t", folder, self.load), self.bridges, self.end)
+        self.translator = NftablesDnatInstaller(NftablesTable("t", folder, self.load), self.bridges, self.end)
 
-    async def end(self, lost: Iterable[tuple[Front, Endpoint]]) -> None:
+    async def end(self, lost: Iterable[tuple[Frontend, Endpoint]]) -> None:
         self.ended.extend(lost)
 
     async def load(self, commands: str) -> None:
@@ -46,9 +46,9 @@ class TranslatorHarness:
 
 async def test_flows_to_an_endpoint_that_is_gone_end(tmp_path: Path) -> None:
     on = TranslatorHarness(tmp_path)
-    await on.translator.put([Portal(FRONT, "default/dns", (ONE, TWO))], {})
+    await on.translator.install_rules([ServicePort(FRONT, "default/dns", (ONE, TWO))], {})
     assert on.ended == []
-    await on.translator.put([Portal(FRONT, "default/dns", (TWO,))], {})
+    await on.translator.install_rules([ServicePort(FRONT, "default/dns", (TWO,))], {})
     assert on.ended == [(FRONT, ONE)]
 
 
@@ -56,14 +56,14 @@ async def test_nothing_is_translated_if_answers_would_bypass_the_rules(tmp_path:
     on = TranslatorHarness(tmp_path)
     on.bridges.problem = "no module"
     with pytest.raises(RulesError, match="no module"):
-        await on.translator.put([Portal(FRONT, "default/dns", (ONE,))], {})
+        await on.translator.install_rules([ServicePort(FRONT, "default/dns", (ONE,))], {})
     assert on.commands == []
 
 
 async def test_only_bridges_of_pods_are_changed(tmp_path: Path) -> None:
     on = TranslatorHarness(tmp_path)
-    await on.translator.put(
-        [Portal(FRONT, "default/dns", (ONE, Endpoint("192.0.2.1", 53), Endpoint("10.0.0.3", 53, True)))],
+    await on.translator.install_rules(
+        [ServicePort(FRONT, "default/dns", (ONE, Endpoint("192.0.2.1", 53), Endpoint("10.0.0.3", 53, True)))],
         {},
     )
     assert on.bridges.exposed == ("10.0.0.3",)

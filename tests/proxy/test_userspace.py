@@ -11,8 +11,8 @@ from typing import cast
 
 import pytest
 
-from orchestrator.proxy.plan import plan
-from orchestrator.proxy.portals import Endpoint, Front, Portal
+from orchestrator.proxy.plan import plan_dataplane
+from orchestrator.proxy.portals import Endpoint, Frontend, ServicePort
 from orchestrator.proxy.userspace import UserspaceDataplane
 
 pytestmark = pytest.mark.real_loop
@@ -24,17 +24,17 @@ def free_port(kind: socket.SocketKind = socket.SOCK_STREAM) -> int:
         return int(one.getsockname()[1])
 
 
-def front(protocol: str = "TCP") -> Front:
+def front(protocol: str = "TCP") -> Frontend:
     kind = socket.SOCK_STREAM if protocol == "TCP" else socket.SOCK_DGRAM
-    return Front(protocol, "127.0.0.1", free_port(kind))
+    return Frontend(protocol, "127.0.0.1", free_port(kind))
 
 
-async def lead(one: UserspaceDataplane, where: Front, *endpoints: Endpoint) -> list[str]:
-    return await apply(one, [Portal(where, "default/web", endpoints)])
+async def lead(one: UserspaceDataplane, where: Frontend, *endpoints: Endpoint) -> list[str]:
+    return await apply(one, [ServicePort(where, "default/web", endpoints)])
 
 
-async def apply(one: UserspaceDataplane, portals: Iterable[Portal]) -> list[str]:
-    failures = await one.apply(plan({portal.front: portal for portal in portals}, one.observed()))
+async def apply(one: UserspaceDataplane, portals: Iterable[ServicePort]) -> list[str]:
+    failures = await one.apply(plan_dataplane({portal.frontend: portal for portal in portals}, one.list_open_ports()))
     return [failure.reason for failure in failures]
 
 
@@ -64,7 +64,7 @@ async def server(word: bytes) -> AsyncIterator[Endpoint]:
         one.close()
 
 
-async def ask(where: Front, data: bytes = b"") -> bytes:
+async def ask(where: Frontend, data: bytes = b"") -> bytes:
     reader, writer = await asyncio.open_connection(where.address, where.port)
     writer.write(data)
     writer.write_eof()
@@ -76,7 +76,7 @@ async def ask(where: Front, data: bytes = b"") -> bytes:
 
 async def connected(one: UserspaceDataplane) -> None:
     for _ in range(1000):
-        if one.statistics().accepted:
+        if one.get_statistics().accepted:
             return
         await asyncio.sleep(0)
     raise AssertionError("the connection was not accepted")
@@ -103,7 +103,7 @@ async def test_without_an_endpoint_the_connection_is_reset() -> None:
         await lead(one, where)
         with pytest.raises(ConnectionError):
             await ask(where)
-        assert one.statistics().refused == 1
+        assert one.get_statistics().refused == 1
 
 
 async def test_new_connections_follow_the_endpoints() -> None:
@@ -131,12 +131,12 @@ async def test_an_open_connection_outlives_its_endpoint_and_its_listener() -> No
 
 async def test_a_port_in_use_is_reported_and_the_others_are_opened() -> None:
     async with dataplane() as one, server(b"other") as taken, server(b"a") as endpoint:
-        where, blocked = front(), Front("TCP", "127.0.0.1", taken.port)
-        portals = [Portal(each, "default/web", (endpoint,)) for each in (where, blocked)]
+        where, blocked = front(), Frontend("TCP", "127.0.0.1", taken.port)
+        portals = [ServicePort(each, "default/web", (endpoint,)) for each in (where, blocked)]
         (reason,) = await apply(one, portals)
         assert "in use" in reason
         assert await ask(where) == b"a"
-        assert set(one.observed()) == {where}
+        assert set(one.list_open_ports()) == {where}
 
 
 class Echo(asyncio.DatagramProtocol):
@@ -165,7 +165,7 @@ async def test_datagrams_and_replies_use_one_session() -> None:
         for word in (b"one", b"two"):
             sender.sendto(word)
             assert await asyncio.wait_for(client.got.get(), 5) == b"echo " + word
-        assert one.statistics().accepted == 1
+        assert one.get_statistics().accepted == 1
         sender.close()
     echo.close()
     await asyncio.sleep(0)

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from orchestrator.raft.config import Config, decode_config
+from orchestrator.raft.config import Membership, decode_config
 from orchestrator.raft.core import Raft
-from orchestrator.raft.entry import Entry, HardState, Mark
-from orchestrator.raft.messages import Message
+from orchestrator.raft.entry import HardState, LogEntry, LogPosition
+from orchestrator.raft.messages import RaftMessage
 from orchestrator.raft.ready import Ready
-from orchestrator.raft.settings import Settings
+from orchestrator.raft.settings import RaftSettings
 
 
 class Disk:
@@ -17,10 +17,10 @@ class Disk:
 
     def __init__(self) -> None:
         self.state = HardState()
-        self.mark = Mark()
-        self.config: Config | None = None
-        self.entries: list[Entry] = []
-        self.applied: list[Entry] = []
+        self.mark = LogPosition()
+        self.config: Membership | None = None
+        self.entries: list[LogEntry] = []
+        self.applied: list[LogEntry] = []
 
     def write(self, ready: Ready) -> None:
         if not ready.must_write:
@@ -39,7 +39,7 @@ class Group:
         self.voters = tuple(range(1, size + 1))
         self.disks = {member: Disk() for member in self.voters}
         self.members: dict[int, Raft] = {}
-        self.mail: list[Message] = []
+        self.mail: list[RaftMessage] = []
         self.cut: set[int] = set()
         self.say = say
         self._jitter = jitter
@@ -52,7 +52,7 @@ class Group:
         disk = self.disks[member]
         disk.applied = [entry for entry in disk.applied if entry.index <= disk.mark.index]
         voters = self.voters if member in self.voters else ()
-        settings = Settings(member, voters, self._jitter, **self._settings)
+        settings = RaftSettings(member, voters, self._jitter, **self._settings)
         self.members[member] = Raft(settings, disk.state, disk.mark, list(disk.entries), disk.config)
 
     def join(self, member: int) -> None:
@@ -89,7 +89,7 @@ class Group:
         raft.advance(ready)
         return True
 
-    def restore(self, member: int, mark: Mark) -> None:
+    def restore(self, member: int, mark: LogPosition) -> None:
         """Restore a snapshot, copied from any member that has applied all its entries."""
         disk = self.disks[member]
         source = next(other for other in self.disks.values() if len(other.applied) >= mark.index)
@@ -98,12 +98,12 @@ class Group:
         disk.config = self.members[member].log.config_at(mark.index)
         self.say(f"{member} restores the snapshot at {mark.index}, term {mark.term}")
 
-    def send(self, messages: list[Message]) -> None:
+    def send(self, messages: list[RaftMessage]) -> None:
         for message in messages:
             self.say(f"{message.sender} -> {message.to} {describe(message)}")
             self.mail.append(message)
 
-    def deliver(self, message: Message) -> None:
+    def deliver(self, message: RaftMessage) -> None:
         """Deliver the message unless the sender or the receiver is disconnected or down."""
         if message.sender in self.cut or message.to in self.cut or message.to not in self.members:
             return
@@ -121,9 +121,9 @@ class Group:
         raise AssertionError("the group does not come to rest")
 
 
-def describe(thing: Entry | Message) -> str:
+def describe(thing: LogEntry | RaftMessage) -> str:
     """An entry or a message in one line."""
-    if isinstance(thing, Entry):
+    if isinstance(thing, LogEntry):
         config = decode_config(thing.payload)
         what = describe_config(config) if config else thing.payload.decode() or "opens the term"
         return f"{thing.index}/{thing.term} {what}"
@@ -134,9 +134,9 @@ def describe(thing: Entry | Message) -> str:
             continue
         if name == "hint" and not getattr(thing, "refused", False):
             continue
-        if isinstance(value, Config):
+        if isinstance(value, Membership):
             parts.append(describe_config(value))
-        elif isinstance(value, Mark):
+        elif isinstance(value, LogPosition):
             parts.append(f"{name} {value.index}/{value.term}")
         elif isinstance(value, list):
             parts.append("[" + ", ".join(describe(entry) for entry in value) + "]")
@@ -145,6 +145,6 @@ def describe(thing: Entry | Message) -> str:
     return " ".join(parts)
 
 
-def describe_config(config: Config) -> str:
+def describe_config(config: Membership) -> str:
     learners = f" learners {','.join(map(str, config.learners))}" if config.learners else ""
     return f"voters {','.join(map(str, config.voters))}{learners}"

@@ -56,15 +56,15 @@ class Universe:
 
     def transfer(self, member: int, to: int) -> None:
         try:
-            self.group.members[member].transfer(to)
+            self.group.members[member].transfer_leadership(to)
         except NotLeader:
             pass
 
     def forget(self, member: int) -> None:
         """Replace the applied part of a member's log with a snapshot."""
         raft, disk = self.group.members[member], self.group.disks[member]
-        raft.log.forget(min(raft.log.applied, len(disk.applied)))
-        disk.mark = raft.log.mark
+        raft.log.compact(min(raft.log.applied, len(disk.applied)))
+        disk.mark = raft.log.base
         disk.entries = [entry for entry in disk.entries if entry.index > disk.mark.index]
 
     def disturb(self) -> None:

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from orchestrator.raft.config import Config, Unsafe
+from orchestrator.raft.config import Membership, UnsafeMembershipChange
 from orchestrator.raft.core import NotLeader
-from orchestrator.raft.messages import Message
+from orchestrator.raft.messages import RaftMessage
 from tests import retelling
 from tests.raft.group import Group, describe, describe_config
 
@@ -23,7 +23,7 @@ class Story:
     def __init__(self) -> None:
         self._lines: list[str] = []
         self._group: Group | None = None
-        self._held: list[Message] = []
+        self._held: list[RaftMessage] = []
 
     @property
     def group(self) -> Group:
@@ -45,10 +45,10 @@ class Story:
         self.group.join(int(member))
 
     def do_reconfigure(self, member: str, voters: str, learners: str = "") -> None:
-        config = Config(_numbers(voters), _numbers(learners))
+        config = Membership(_numbers(voters), _numbers(learners))
         try:
             self.group.members[int(member)].reconfigure(config)
-        except (NotLeader, Unsafe) as error:
+        except (NotLeader, UnsafeMembershipChange) as error:
             self._lines.append(f"refused: {error}")
 
     def do_hold(self, to: str) -> None:
@@ -69,7 +69,7 @@ class Story:
 
     def do_lost(self, member: str, other: str) -> None:
         """Tell ``member`` that its connection to ``other`` is broken."""
-        self.group.members[int(member)].lost(int(other))
+        self.group.members[int(member)].on_connection_lost(int(other))
 
     def do_tick(self, member: str, times: str = "1") -> None:
         for _ in range(int(times)):
@@ -82,13 +82,13 @@ class Story:
             self._lines.append(f"refused: {error}")
 
     def do_read(self, member: str, token: str) -> None:
-        self.group.members[int(member)].read(int(token))
+        self.group.members[int(member)].request_read_index(int(token))
 
     def do_transfer(self, member: str, to: str) -> None:
-        self.group.members[int(member)].transfer(int(to))
+        self.group.members[int(member)].transfer_leadership(int(to))
 
     def do_forget(self, member: str, through: str) -> None:
-        self.group.members[int(member)].log.forget(int(through))
+        self.group.members[int(member)].log.compact(int(through))
 
     def do_perform(self, member: str) -> None:
         while self.group.perform(int(member)):
@@ -128,7 +128,7 @@ class Story:
             log = raft.log
             line = (
                 f"{member} {raft.role.value} term {raft.term} leader {raft.leader}"
-                f" log {log.mark.index + 1}..{log.last} commit {log.commit} applied {log.applied}"
+                f" log {log.base.index + 1}..{log.last} commit {log.commit} applied {log.applied}"
             )
             changed = log.config_index or raft.config.members != self.group.voters
             self._lines.append(f"{line} {describe_config(raft.config)}" if changed else line)

@@ -17,7 +17,7 @@ import pytest
 from orchestrator.daemon.loop import new_loop
 from orchestrator.daemon.privileges import may_change_network
 from orchestrator.routing import socket_server
-from orchestrator.routing.detour import Detour
+from orchestrator.routing.detour import ConnectionRedirector
 from orchestrator.routing.sockets import ContainerSockets
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not may_change_network(), reason="namespaces need root")]
@@ -42,7 +42,7 @@ def server(path: Path) -> Iterator[None]:
 @asynccontextmanager
 async def watched(sockets: ContainerSockets) -> AsyncIterator[asyncio.Queue[None]]:
     starts: asyncio.Queue[None] = asyncio.Queue()
-    task = asyncio.create_task(sockets.watch(lambda: starts.put_nowait(None)))
+    task = asyncio.create_task(sockets.watch_restarts(lambda: starts.put_nowait(None)))
     try:
         async with asyncio.timeout(30):
             yield starts
@@ -62,12 +62,12 @@ def test_each_server_is_noticed_and_has_ports_of_its_own(tmp_path: Path) -> None
                 await sockets.create(socket.SOCK_DGRAM)
             with server(path):
                 await starts.get()
-                first = await sockets.bound(*PLACE, socket.SOCK_DGRAM)
+                first = await sockets.bind(*PLACE, socket.SOCK_DGRAM)
                 with pytest.raises(OSError, match="in use"):
-                    await sockets.bound(*PLACE, socket.SOCK_DGRAM)
+                    await sockets.bind(*PLACE, socket.SOCK_DGRAM)
             with first, server(path):
                 await starts.get()
-                (await sockets.bound(*PLACE, socket.SOCK_DGRAM)).close()
+                (await sockets.bind(*PLACE, socket.SOCK_DGRAM)).close()
 
     asyncio.run(main())
 
@@ -88,7 +88,7 @@ def test_streams_http_and_datagrams_take_the_detour_until_it_is_closed(tmp_path:
             assert (await reader.read()).endswith(b"inside")
         async with aiohttp.ClientSession() as session, session.get(f"http://{place[0]}:{place[1]}/") as answer:
             assert await answer.text() == "inside"
-        with await sockets.bound(*place, socket.SOCK_DGRAM) as inside:
+        with await sockets.bind(*place, socket.SOCK_DGRAM) as inside:
             transport, _ = await loop.create_datagram_endpoint(asyncio.DatagramProtocol, remote_addr=place)
             with closing(transport):
                 transport.sendto(b"hello")
@@ -97,9 +97,9 @@ def test_streams_http_and_datagrams_take_the_detour_until_it_is_closed(tmp_path:
     async def main() -> None:
         async with watched(sockets) as starts:
             await starts.get()
-            loop, listener = asyncio.get_running_loop(), await sockets.bound(PLACE[0], 0, socket.SOCK_STREAM)
+            loop, listener = asyncio.get_running_loop(), await sockets.bind(PLACE[0], 0, socket.SOCK_STREAM)
             with closing(await asyncio.start_server(greet, sock=listener)):
-                with closing(Detour(loop, RANGE, sockets)):
+                with closing(ConnectionRedirector(loop, RANGE, sockets)):
                     await ask(loop, listener.getsockname())
                 with pytest.raises(ConnectionRefusedError):
                     await asyncio.open_connection(*listener.getsockname())

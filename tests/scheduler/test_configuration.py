@@ -9,8 +9,8 @@ import pytest
 from orchestrator.scheduler.configuration import API_VERSION, KIND, read
 from orchestrator.scheduler.errors import ConfigurationError
 from orchestrator.scheduler.framework import Candidates, Profile
-from orchestrator.scheduler.plugins.fit import FitScore, Strategy
-from orchestrator.scheduler.profiles import profiles
+from orchestrator.scheduler.plugins.fit import FitScore, FitStrategy
+from orchestrator.scheduler.profiles import build_profiles
 
 Object = dict[str, Any]
 
@@ -20,7 +20,7 @@ def document(*profile: Object, **more: Any) -> Object:
 
 
 def made(*profile: Object) -> list[Profile]:
-    return profiles(read(document(*profile), offers={}))
+    return build_profiles(read(document(*profile), offers={}))
 
 
 def filter_names(profile: Profile) -> list[str]:
@@ -113,7 +113,7 @@ def test_arguments_reach_the_plugins() -> None:
         }
     )
     (fit,) = [weighted.plugin for weighted in profile.scores if isinstance(weighted.plugin, FitScore)]
-    assert fit.scoring.strategy is Strategy.MOST
+    assert fit.scoring.strategy is FitStrategy.MOST
     assert fit.scoring.resources == (("nvidia.com/gpu", 3),)
     assert profile.preemption == Candidates(50, 100)
     assert profile.volume_seconds == 5.0

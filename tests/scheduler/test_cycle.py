@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 
-from orchestrator.scheduler.cycle import Run, schedule
-from orchestrator.scheduler.node_facts import node_facts
+from orchestrator.scheduler.cycle import SchedulingRun, schedule_pod
+from orchestrator.scheduler.node_facts import read_node_info
 from orchestrator.scheduler.plugins.volume_binding import plan_volumes
 from orchestrator.scheduler.profiles import default_profile
 from orchestrator.scheduler.shape import Shape, shape_of
 from orchestrator.scheduler.snapshot import Placed, Snapshot
-from orchestrator.scheduler.volume_facts import claim_facts, class_facts, volume_facts
+from orchestrator.scheduler.volume_facts import read_claim_info, read_class_info, read_volume_info
 from orchestrator.scheduler.volumes import VolumePlan
 from tests.scheduler import reference
 from tests.scheduler.clusters import Maker
@@ -51,21 +51,21 @@ def snapshot(state: ClusterState) -> Snapshot:
     for name, labels in state.namespaces.items():
         made.set_namespace(name, labels)
     for node in state.nodes:
-        made.set_node(node_facts(node))
+        made.set_node(read_node_info(node))
     for pod in state.pods:
         made.place(placed(pod))
     for claim in state.claims:
-        facts = claim_facts(claim)
+        facts = read_claim_info(claim)
         made.volumes.set_claim(facts.key, facts)
     for volume in state.volumes:
-        made.volumes.set_volume(volume["metadata"]["name"], volume_facts(volume))
-    made.volumes.classes = {each["metadata"]["name"]: class_facts(each) for each in state.classes}
+        made.volumes.set_volume(volume["metadata"]["name"], read_volume_info(volume))
+    made.volumes.classes = {each["metadata"]["name"]: read_class_info(each) for each in state.classes}
     made.volumes.limits = state.limits
     return made
 
 
-def new_run(made: Snapshot, of: Shape, seed: int) -> Run:
-    return Run(made, of, PROFILE, random.Random(seed))
+def new_run(made: Snapshot, of: Shape, seed: int) -> SchedulingRun:
+    return SchedulingRun(made, of, PROFILE, random.Random(seed))
 
 
 def expected_message(state: ClusterState, pod: Object) -> str:
@@ -86,7 +86,7 @@ def check(seed: int) -> None:
     siblings = {"matchLabels": {"app": pod["metadata"]["labels"]["app"]}} if maker.chance(0.5) else None
     made, of = snapshot(state), shape(pod, siblings)
     expected = reference.scores(state, pod, siblings)
-    totals = new_run(made, of, seed).totals()
+    totals = new_run(made, of, seed).total_scores()
     found = {made.names[column]: int(score) for column, score in enumerate(totals) if score >= 0}
     assert found == expected, f"seed {seed}"
     if not expected:
@@ -118,10 +118,10 @@ def bind_volumes(state: ClusterState, made: Snapshot, plan: VolumePlan, node: st
     made.volumes.assume(plan, node)
     claims = {(c["metadata"]["namespace"], c["metadata"]["name"]): c for c in state.claims}
     volumes = {volume["metadata"]["name"]: volume for volume in state.volumes}
-    for taken, claim in plan.taken:
+    for taken, claim in plan.static_bindings:
         reference = {"namespace": claim.namespace, "name": claim.name, "uid": claim.uid}
         volumes[taken.name]["spec"]["claimRef"] = reference
-    for claim in plan.made:
+    for claim in plan.to_provision:
         annotations = claims[claim.namespace, claim.name]["metadata"]["annotations"]
         annotations["volume.kubernetes.io/selected-node"] = node
 
@@ -138,11 +138,11 @@ def test_a_pod_that_is_on_its_way_out_counts_as_one_that_was_placed_so(block: in
         maker = Maker(seed)
         state, pod = maker.state(), maker.pod()
         made, of = snapshot(state), shape(pod)
-        new_run(made, of, seed).totals()  # creates the counters, which are updated from here on
+        new_run(made, of, seed).total_scores()  # creates the counters, which are updated from here on
         for each in (each for each in state.pods if "deletionTimestamp" not in each["metadata"] and maker.chance(0.5)):
             each["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
             made.terminate(made.placed[each["metadata"]["uid"]])
-        totals = new_run(made, of, seed).totals()
+        totals = new_run(made, of, seed).total_scores()
         found = {made.names[column]: int(score) for column, score in enumerate(totals) if score >= 0}
         assert found == reference.scores(state, pod, None), f"seed {seed}"
         for uid in [each["metadata"]["uid"] for each in state.pods]:
@@ -159,7 +159,7 @@ def test_a_hundred_thousand_clusters_equal_the_reference() -> None:
 
 def test_a_cluster_without_nodes_says_so() -> None:
     pod = Maker(1).pod()
-    decision = schedule(Snapshot(), shape(pod), PROFILE, random.Random(1))
+    decision = schedule_pod(Snapshot(), shape(pod), PROFILE, random.Random(1))
     assert decision.node == ""
     assert decision.diagnosis is not None
     assert decision.diagnosis.message() == "no nodes available to schedule pods"
@@ -171,7 +171,7 @@ def test_ties_are_broken_at_random_and_the_same_for_one_seed() -> None:
     node["spec"], node["status"]["images"] = {}, []
     state.nodes = [{**node, "metadata": {"name": f"n{index}", "labels": {}}} for index in range(8)]
     pod = {"metadata": {"namespace": "default"}, "spec": {"containers": [{"image": "x"}]}}
-    chosen = [schedule(snapshot(state), shape(pod), PROFILE, random.Random(seed)).node for seed in range(30)]
-    again = [schedule(snapshot(state), shape(pod), PROFILE, random.Random(seed)).node for seed in range(30)]
+    chosen = [schedule_pod(snapshot(state), shape(pod), PROFILE, random.Random(seed)).node for seed in range(30)]
+    again = [schedule_pod(snapshot(state), shape(pod), PROFILE, random.Random(seed)).node for seed in range(30)]
     assert chosen == again
     assert len(set(chosen)) > 4

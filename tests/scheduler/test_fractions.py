@@ -4,13 +4,13 @@ from random import Random
 
 import numpy as np
 
-from orchestrator.scheduler.fractions import fractions
+from orchestrator.scheduler.fractions import random_fractions
 
 COUNT = 100_000
 
 
 def test_fractions_are_spread_evenly_below_one_and_do_not_repeat() -> None:
-    found = fractions(Random(1), COUNT)
+    found = random_fractions(Random(1), COUNT)
     assert found.min() >= 0.0
     assert found.max() < 1.0
     tenths = np.bincount((found * 10).astype(np.int64), minlength=10)
@@ -21,9 +21,9 @@ def test_fractions_are_spread_evenly_below_one_and_do_not_repeat() -> None:
 
 def test_the_same_source_gives_the_same_fractions_once() -> None:
     source = Random(7)
-    assert fractions(source, 8).tolist() == fractions(Random(7), 8).tolist()
-    assert fractions(source, 8).tolist() != fractions(Random(7), 8).tolist()
+    assert random_fractions(source, 8).tolist() == random_fractions(Random(7), 8).tolist()
+    assert random_fractions(source, 8).tolist() != random_fractions(Random(7), 8).tolist()
 
 
 def test_of_no_node_there_are_none() -> None:
-    assert fractions(Random(1), 0).tolist() == []
+    assert random_fractions(Random(1), 0).tolist() == []

@@ -14,19 +14,19 @@ import pytest
 import yaml
 
 from orchestrator.scheduler.configuration import SchedulerConfiguration, default_configuration, read
-from orchestrator.scheduler.cycle import Run
+from orchestrator.scheduler.cycle import SchedulingRun
 from orchestrator.scheduler.errors import ConfigurationError
 from orchestrator.scheduler.framework import Filter, Profile, Score
-from orchestrator.scheduler.node_facts import node_facts
-from orchestrator.scheduler.offers import ENTRY_POINTS, Offers
-from orchestrator.scheduler.profiles import profiles
+from orchestrator.scheduler.node_facts import read_node_info
+from orchestrator.scheduler.offers import ENTRY_POINTS, PluginLoaders
+from orchestrator.scheduler.profiles import build_profiles
 from orchestrator.scheduler.shape import shape_of
 from orchestrator.scheduler.snapshot import Snapshot
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "scheduler"
 
 
-def offers() -> Offers:
+def offers() -> PluginLoaders:
     """The entry points that ``importlib.metadata`` finds once the example is installed."""
     spec = importlib.util.spec_from_file_location("placement_plugins", EXAMPLE / "placement_plugins.py")
     assert spec is not None
@@ -50,20 +50,20 @@ def node(name: str, **labels: str) -> dict[str, Any]:
 def run(profile: Profile, nodes: list[dict[str, Any]], **labels: str) -> tuple[list[str], str]:
     snapshot = Snapshot()
     for each in nodes:
-        snapshot.set_node(node_facts(each))
+        snapshot.set_node(read_node_info(each))
     spec = {"containers": [{"image": "x", "resources": {"requests": {"cpu": "1"}}}]}
-    made = Run(snapshot, shape_of(spec, "default", labels, None), profile, random.Random(1))
+    made = SchedulingRun(snapshot, shape_of(spec, "default", labels, None), profile, random.Random(1))
     return [snapshot.names[column] for column in made.place(1)], made.diagnosis.message()
 
 
 def test_an_installed_plugin_is_part_of_the_default_profile() -> None:
-    (profile,) = profiles(default_configuration(offers()))
+    (profile,) = build_profiles(default_configuration(offers()))
     assert profile.filters[-1].name == "Licenses"
     assert [(each.plugin.name, each.weight) for each in profile.scores][-1] == ("QuietNodes", 2)
 
 
 def test_a_filter_of_a_user_keeps_pods_off_nodes_in_its_own_words() -> None:
-    (profile,) = profiles(default_configuration(offers()))
+    (profile,) = build_profiles(default_configuration(offers()))
     cad = {"example.com/license": "cad"}
     assert run(profile, [node("a"), node("b", **cad)], **cad)[0] == ["b"]
     placed, message = run(profile, [node("a"), node("b")], **cad)
@@ -72,7 +72,7 @@ def test_a_filter_of_a_user_keeps_pods_off_nodes_in_its_own_words() -> None:
 
 
 def test_a_score_of_a_user_gets_its_arguments_and_its_weight_from_the_profile() -> None:
-    default, packing = profiles(example())
+    default, packing = build_profiles(example())
     quiet = next(each for each in default.scores if each.plugin.name == "QuietNodes")
     assert quiet.weight == 5
     nodes = [node("loud"), node("quiet", **{"example.com/decibel": "3"}), node("louder")]
@@ -83,13 +83,13 @@ def test_a_score_of_a_user_gets_its_arguments_and_its_weight_from_the_profile() 
 def test_a_plugin_that_is_neither_filter_nor_score_is_refused() -> None:
     configuration = default_configuration({"Odd": lambda: dict})
     with pytest.raises(ConfigurationError, match="plugin Odd: expected a Filter or Score class"):
-        profiles(configuration)
+        build_profiles(configuration)
 
 
 def test_a_plugin_must_bear_the_name_of_its_entry_point() -> None:
     configuration = default_configuration({"Other": offers()["Licenses"]})
     with pytest.raises(ConfigurationError, match="expected a class whose name is 'Other'"):
-        profiles(configuration)
+        build_profiles(configuration)
 
 
 def test_a_score_is_not_taken_for_a_filter() -> None:
@@ -99,7 +99,7 @@ def test_a_score_is_not_taken_for_a_filter() -> None:
         "profiles": [{"plugins": {"filter": {"enabled": [{"name": "QuietNodes"}]}}}],
     }
     with pytest.raises(ConfigurationError, match="expected a Filter, found QuietNodes"):
-        profiles(read(document, offers()))
+        build_profiles(read(document, offers()))
 
 
 def test_the_interface_is_two_classes() -> None:

@@ -8,8 +8,8 @@ from random import Random
 import pytest
 
 from orchestrator.apimachinery.selectors import from_label_selector
-from orchestrator.scheduler.preemption import Budget, Preemption, preempt
-from orchestrator.scheduler.queue import Waiting
+from orchestrator.scheduler.preemption import DisruptionBudget, PreemptionResult, find_preemption
+from orchestrator.scheduler.queue import QueuedPod
 from tests.scheduler.clusters import Maker
 from tests.scheduler.reference_preemption import candidates
 from tests.scheduler.reference_volumes import outright
@@ -30,10 +30,12 @@ def check(seed: int) -> bool:
         return False
     resolvable = run.diagnosis.resolvable
     assert resolvable is not None
-    held = [Budget(each["namespace"], from_label_selector(each["selector"]), each["allowed"]) for each in budgets]
+    held = [
+        DisruptionBudget(each["namespace"], from_label_selector(each["selector"]), each["allowed"]) for each in budgets
+    ]
     before = {uid: placed.node for uid, placed in made.placed.items()}
-    waiting = Waiting("default/p", "p", of, 0.0)
-    found: Preemption = preempt(made, waiting, resolvable, PROFILE, held, Random(seed))
+    waiting = QueuedPod("default/p", "p", of, 0.0)
+    found: PreemptionResult = find_preemption(made, waiting, resolvable, PROFILE, held, Random(seed))
     assert {uid: placed.node for uid, placed in made.placed.items()} == before, f"seed {seed}: the snapshot changed"
     expected = candidates(state, pod, budgets)
     if not expected:

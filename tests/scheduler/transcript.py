@@ -18,14 +18,14 @@ import yaml
 from orchestrator.apimachinery.encoded import encode
 from orchestrator.apimachinery.selectors import from_label_selector
 from orchestrator.apimachinery.timestamps import rfc3339
-from orchestrator.client.view import Parts, View
+from orchestrator.client.view import PartDecoder, View
 from orchestrator.scheduler.configuration import API_VERSION, KIND, read
-from orchestrator.scheduler.engine import Engine
-from orchestrator.scheduler.node_facts import node_facts
-from orchestrator.scheduler.outcome import Assignment, Outcome
-from orchestrator.scheduler.pod_facts import pod_facts
-from orchestrator.scheduler.preemption import Budget
-from orchestrator.scheduler.volume_facts import claim_facts, class_facts, volume_facts
+from orchestrator.scheduler.engine import SchedulingEngine
+from orchestrator.scheduler.node_facts import read_node_info
+from orchestrator.scheduler.outcome import Assignment, CycleOutcome
+from orchestrator.scheduler.pod_facts import read_pod_info
+from orchestrator.scheduler.preemption import DisruptionBudget
+from orchestrator.scheduler.volume_facts import read_claim_info, read_class_info, read_volume_info
 from tests import retelling
 
 FOLDER = Path(__file__).parent / "testdata"
@@ -41,11 +41,11 @@ class Story:
         self._created = 0
         self._engine = self._made([])
 
-    def _made(self, profiles: list[Object]) -> Engine:
+    def _made(self, profiles: list[Object]) -> SchedulingEngine:
         document: Object = {"apiVersion": API_VERSION, "kind": KIND}
         if profiles:
             document["profiles"] = profiles
-        return Engine(random.Random(1), lambda namespace, owner: None, read(document, offers={}))
+        return SchedulingEngine(random.Random(1), lambda namespace, owner: None, read(document, offers={}))
 
     def run(self, command: str) -> list[str]:
         verb, _, rest = command.partition(" ")
@@ -62,7 +62,7 @@ class Story:
         room = {"cpu": str(given.pop("cpu", 4)), "memory": given.pop("memory", "8Gi"), "pods": given.pop("pods", "110")}
         status = {"allocatable": room | given.pop("more", {})}
         node = {"metadata": {"name": name, "labels": labels}, "spec": given, "status": status}
-        self._engine.node(name, node_facts(node), self._now)
+        self._engine.update_node(name, read_node_info(node), self._now)
 
     def do_pod(self, name: str, given: Object) -> None:
         self._created += 1
@@ -89,25 +89,25 @@ class Story:
 
     def do_delete(self, name: str, given: Object) -> None:
         del self._pods[name]
-        self._engine.pod(f"default/{name}", None, self._now)
+        self._engine.update_pod(f"default/{name}", None, self._now)
 
     def do_remove(self, name: str, given: Object) -> None:
-        self._engine.node(name, None, self._now)
+        self._engine.update_node(name, None, self._now)
 
     def do_budget(self, name: str, given: Object) -> None:
         selector = from_label_selector({"matchLabels": given["labels"]})
-        self._engine.budgets[name] = Budget("default", selector, given["allowed"])
+        self._engine.budgets[name] = DisruptionBudget("default", selector, given["allowed"])
 
     def do_class(self, name: str, given: Object) -> None:
         held = {"provisioner": "made.example.com", "volumeBindingMode": "WaitForFirstConsumer", **given}
-        self._engine.storage_class(name, class_facts(held), self._now)
+        self._engine.update_storage_class(name, read_class_info(held), self._now)
 
     def do_claim(self, name: str, given: Object) -> None:
         annotations = given.pop("annotations", {})
         metadata = {"name": name, "namespace": "default", "uid": name, "annotations": annotations}
         spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}, **given}
-        facts = claim_facts({"metadata": metadata, "spec": spec})
-        self._engine.claim(facts.key, facts, self._now)
+        facts = read_claim_info({"metadata": metadata, "spec": spec})
+        self._engine.update_claim(facts.key, facts, self._now)
 
     def do_volume(self, name: str, given: Object) -> None:
         node = given.pop("node", None)
@@ -116,14 +116,14 @@ class Story:
             term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}
             spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": [term]}}
         volume = {"metadata": {"name": name}, "spec": spec, "status": {"phase": "Available"}}
-        self._engine.volume(name, volume_facts(volume), self._now)
+        self._engine.update_volume(name, read_volume_info(volume), self._now)
 
     def do_advance(self, seconds: str, given: Object) -> None:
         self._now += float(seconds)
 
     def do_fail(self, name: str, given: Object) -> None:
         """Reports that the binding of the pod was rejected."""
-        self._engine.binding_failed(Assignment(f"default/{name}", name, ""), self._now)
+        self._engine.on_binding_failed(Assignment(f"default/{name}", name, ""), self._now)
 
     def do_decide(self, name: str, given: Object) -> list[str]:
         """Runs a scheduling cycle. Bindings are not confirmed."""
@@ -137,10 +137,10 @@ class Story:
             self._tell(each.uid)
         return lines
 
-    def _tell_outcome(self, outcome: Outcome) -> list[str]:
+    def _tell_outcome(self, outcome: CycleOutcome) -> list[str]:
         lines = [f"{each.uid} -> {each.node}" for each in outcome.assignments]
         lines += self._volume_lines(outcome)
-        for refusal in outcome.refusals:
+        for refusal in outcome.unschedulable:
             lines.append(f"{refusal.uid}: {refusal.message}")
             lines += [f"  preempts {victim.name} on {victim.node}" for victim in refusal.victims]
             lines += [f"  displaces {held.name} from {held.node}" for held in refusal.displaced]
@@ -148,23 +148,23 @@ class Story:
                 lines.append(f"  nominated: {refusal.nominated or 'nowhere'}")
         return lines or ["nothing"]
 
-    def _volume_lines(self, outcome: Outcome) -> list[str]:
+    def _volume_lines(self, outcome: CycleOutcome) -> list[str]:
         lines: list[str] = []
         for work in outcome.volumes:
             lines.append(f"{work.assignment.uid} will go to {work.assignment.node}")
-            lines += [f"  {claim.name} takes {volume.name}" for volume, claim in work.plan.taken]
-            lines += [f"  {claim.name} is made there" for claim in work.plan.made]
+            lines += [f"  {claim.name} takes {volume.name}" for volume, claim in work.plan.static_bindings]
+            lines += [f"  {claim.name} is made there" for claim in work.plan.to_provision]
         return lines
 
     def do_queue(self, name: str, given: Object) -> list[str]:
         queue = self._engine.statistics().queue
-        wake = self._engine.next_wake(self._now)
+        wake = self._engine.seconds_until_next_cycle(self._now)
         when = "by events alone" if wake is None else f"in {wake:g} s"
         return [f"{queue.active} active, {queue.backoff} in back-off, {queue.unschedulable} unschedulable; {when}"]
 
     def _tell(self, name: str) -> None:
-        facts = pod_facts(View(encode(self._pods[name]), Parts()))
-        self._engine.pod(facts.key, facts, self._now)
+        facts = read_pod_info(View(encode(self._pods[name]), PartDecoder()))
+        self._engine.update_pod(facts.key, facts, self._now)
 
 
 def retell(text: str) -> str:

@@ -16,19 +16,19 @@ from actors import Actor, Ref, Refused, System
 from orchestrator.store.protocol import (
     Batch,
     Change,
+    ChangeOutcome,
     Changes,
     Compact,
     Compare,
+    CompareRelation,
+    CompareTarget,
     Get,
     LeaseGrant,
     LeaseKeepAlive,
     LeaseRevoke,
-    Outcome,
     Range,
     Refusal,
-    Relation,
     StoreStatus,
-    Target,
     Txn,
     Unwatch,
     Watch,
@@ -113,22 +113,28 @@ async def a_write_that_is_answered_can_be_read(made: Made) -> None:
 async def each_change_of_a_batch_has_its_own_outcome(made: Made) -> None:
     await write(made, put("a/1"))
     reply = await write(made, put("a/1", expect=0), put("a/2"), Change("a/9", None))
-    assert [result.outcome for result in reply.results] == [Outcome.CONFLICT, Outcome.DONE, Outcome.MISSING]
+    assert [result.outcome for result in reply.results] == [
+        ChangeOutcome.CONFLICT,
+        ChangeOutcome.DONE,
+        ChangeOutcome.MISSING,
+    ]
 
 
 async def of_many_who_expect_the_same_revision_one_succeeds(made: Made) -> None:
     await write(made, put("a/1"))
     replies = await asyncio.gather(*[write(made, put("a/1", b"%d" % i, expect=1)) for i in range(20)])
     outcomes = [reply.results[0].outcome for reply in replies]
-    assert outcomes.count(Outcome.DONE) == 1
-    assert outcomes.count(Outcome.CONFLICT) == 19
+    assert outcomes.count(ChangeOutcome.DONE) == 1
+    assert outcomes.count(ChangeOutcome.CONFLICT) == 19
 
 
 async def a_transaction_is_all_or_nothing(made: Made) -> None:
     reply = await made.store.ask(Txn([], [put("a/1"), put("a/2", expect=5)]))
     assert not reply.succeeded
     assert await keys(made) == []
-    reply = await made.store.ask(Txn([Compare("a/1", Target.VERSION, Relation.EQUAL, 0)], [put("a/1"), put("a/2")]))
+    reply = await made.store.ask(
+        Txn([Compare("a/1", CompareTarget.VERSION, CompareRelation.EQUAL, 0)], [put("a/1"), put("a/2")])
+    )
     assert reply.succeeded
     assert {result.revision for result in reply.results} == {reply.revision}
 
@@ -286,7 +292,7 @@ async def a_revoked_lease_takes_its_keys_along(made: Made) -> None:
 
 async def a_put_on_an_unknown_lease_is_refused(made: Made) -> None:
     reply = await write(made, put("a/1", lease=99))
-    assert reply.results[0].outcome is Outcome.NO_LEASE
+    assert reply.results[0].outcome is ChangeOutcome.NO_LEASE
 
 
 async def a_restart_keeps_everything(made: Made) -> None:

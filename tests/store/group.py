@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from actors import Ref, System, child
-from orchestrator.raft.settings import Settings
-from orchestrator.store.group import ELECTION_TICKS, HEARTBEAT_TICKS, FromMember, Group
-from orchestrator.store.log import Log
+from orchestrator.raft.settings import RaftSettings
+from orchestrator.store.group import ELECTION_TICKS, HEARTBEAT_TICKS, FromMember, RaftGroup
+from orchestrator.store.log import StoreLog
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.protocol import StatusReply, StoreStatus
 from orchestrator.store.store import Store
@@ -31,7 +31,7 @@ class Mail:
 class Members:
     """Members 1 to ``size``. Their ``logs`` remain when they are stopped."""
 
-    def __init__(self, system: System, size: int = 3, logs: dict[int, Log] | None = None) -> None:
+    def __init__(self, system: System, size: int = 3, logs: dict[int, StoreLog] | None = None) -> None:
         self.system = system
         self.cut: set[tuple[int, int]] = set()
         self.numbers = tuple(range(1, size + 1))
@@ -48,11 +48,11 @@ class Members:
 
     async def start(self, number: int, founders: tuple[int, ...] | None = None) -> None:
         voters = self.numbers if founders is None else founders
-        settings = Settings(
+        settings = RaftSettings(
             number, voters, self.system.random_for(f"jitter-{number}").randrange, ELECTION_TICKS, HEARTBEAT_TICKS
         )
-        group = Group(settings, Mail(self.system, number, self.cut))
-        log, name = self._logs[number], group.name(number)
+        group = RaftGroup(settings, Mail(self.system, number, self.cut))
+        log, name = self._logs[number], group.member_name(number)
         await self.system.spawn(child(lambda: Store(log, member=name, group=group), name=f"store-{number}"))
 
     async def start_all(self) -> None:

@@ -8,13 +8,13 @@ from pathlib import Path
 from struct import pack
 from zlib import crc32
 
-from orchestrator.raft.entry import Entry, HardState
+from orchestrator.raft.entry import HardState, LogEntry
 from orchestrator.store.schema import APPLICATION_ID
 
-Append = tuple[HardState, list[Entry]]
+Append = tuple[HardState, list[LogEntry]]
 
 
-def encode_batch_2(state: HardState, entries: list[Entry]) -> bytes:
+def encode_batch_2(state: HardState, entries: list[LogEntry]) -> bytes:
     """Encode an append as in formats 1 and 2."""
     header = pack("<QQQQI", state.term, state.vote, state.commit, entries[0].index if entries else 0, len(entries))
     pieces = [header, pack("<I", crc32(header))]

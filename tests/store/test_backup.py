@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from actors import Ref, Refused, System, child
-from orchestrator.store.backup import describe, restore, save_offline
+from orchestrator.store.backup import describe_snapshot, restore_snapshot, save_offline
 from orchestrator.store.protocol import Batch, Change, Get, Range, SaveSnapshot, Watch
 from orchestrator.store.snapshot_file import SnapshotDamaged
 from orchestrator.store.sqlite_log import SqliteLog
@@ -32,8 +32,8 @@ async def test_a_snapshot_of_a_running_store_is_restored_with_its_history(tmp_pa
         saved = await store.ask(SaveSnapshot(str(tmp_path / "snapshot")))
         await store.ask(Batch([Change("k/late", (b"",))]))
         before = await store.ask(Range("", revision=saved.revision))
-    assert describe(tmp_path / "snapshot").keys == 19
-    state = await restore(str(tmp_path / "two.sqlite"), tmp_path / "snapshot")
+    assert describe_snapshot(tmp_path / "snapshot").keys == 19
+    state = await restore_snapshot(str(tmp_path / "two.sqlite"), tmp_path / "snapshot")
     assert state.revision == saved.revision
     async with System() as system:
         store = await started(system, tmp_path / "two.sqlite")
@@ -48,14 +48,17 @@ async def test_a_stopped_store_is_saved_from_its_log(tmp_path: Path) -> None:
     async with System() as system:
         await fill(await started(system, tmp_path / "one.sqlite"))
     await save_offline(str(tmp_path / "one.sqlite"), tmp_path / "snapshot")
-    assert (describe(tmp_path / "snapshot").revision, describe(tmp_path / "snapshot").keys) == (22, 19)
+    assert (describe_snapshot(tmp_path / "snapshot").revision, describe_snapshot(tmp_path / "snapshot").keys) == (
+        22,
+        19,
+    )
 
 
 async def test_a_bumped_revision_sends_old_watchers_back_to_list(tmp_path: Path) -> None:
     async with System() as system:
         await fill(await started(system, tmp_path / "one.sqlite"))
     await save_offline(str(tmp_path / "one.sqlite"), tmp_path / "snapshot")
-    assert (await restore(str(tmp_path / "two.sqlite"), tmp_path / "snapshot", 1000)).revision == 1022
+    assert (await restore_snapshot(str(tmp_path / "two.sqlite"), tmp_path / "snapshot", 1000)).revision == 1022
     async with System() as system:
         store = await started(system, tmp_path / "two.sqlite")
         made = Made(system, store, restart=lambda: None)  # type: ignore[arg-type, return-value]
@@ -68,7 +71,7 @@ async def test_a_bumped_revision_sends_old_watchers_back_to_list(tmp_path: Path)
 async def test_a_damaged_snapshot_makes_no_store(tmp_path: Path) -> None:
     (tmp_path / "snapshot").write_bytes(b"podium-snapshot\x01 and nothing")
     with pytest.raises(SnapshotDamaged):
-        await restore(str(tmp_path / "two.sqlite"), tmp_path / "snapshot")
+        await restore_snapshot(str(tmp_path / "two.sqlite"), tmp_path / "snapshot")
     assert not (tmp_path / "two.sqlite").exists()
 
 

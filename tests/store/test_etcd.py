@@ -13,9 +13,19 @@ import pytest
 
 from actors import Mailbox, Ref, Refused, System, child
 from orchestrator.store.etcd.store import EtcdStore
-from orchestrator.store.gateway.door import Gateway, Listening
+from orchestrator.store.gateway.door import EtcdGateway, GetGatewayUrl
 from orchestrator.store.memory_log import MemoryLog
-from orchestrator.store.protocol import Batch, Causes, Change, Changed, Compare, Range, Relation, Target, Txn
+from orchestrator.store.protocol import (
+    Batch,
+    Change,
+    Compare,
+    CompareRelation,
+    CompareTarget,
+    GetCauses,
+    GetRecentValues,
+    Range,
+    Txn,
+)
 from orchestrator.store.store import Store
 from tests.store import etcd
 from tests.store.conformance import PROMISES, Made, a_watch_sees_every_change_once_in_order, keys, put, write
@@ -43,8 +53,8 @@ async def over(url: str, system: System) -> AsyncIterator[Made]:
 async def over_gateway() -> AsyncIterator[Made]:
     async with System() as system:
         store = await system.spawn(child(Store, MemoryLog(), name="store", mailbox=Mailbox(8192), later=8192))
-        door: Ref[Any] = await system.spawn(child(lambda: Gateway(store), name="gateway"))
-        async with over(await door.ask(Listening()), system) as made:
+        door: Ref[Any] = await system.spawn(child(lambda: EtcdGateway(store), name="gateway"))
+        async with over(await door.ask(GetGatewayUrl()), system) as made:
             yield made
 
 
@@ -75,7 +85,7 @@ async def test_two_stores_over_one_etcd_see_each_others_writes() -> None:
     async with over_gateway() as made:
         other = Made(made.system, made.store, made.restart)
         first = made.store
-        url = await made.system.ref("gateway").ask(Listening())
+        url = await made.system.ref("gateway").ask(GetGatewayUrl())
         other.store = await made.system.spawn(child(lambda: EtcdStore([url]), name="second"))
         await write(made, put("a/1"))
         assert await keys(other) == ["a/1"]
@@ -111,16 +121,16 @@ async def test_causes_and_earlier_values_come_from_the_mirror() -> None:
     async with over_gateway() as made:
         await write(made, put("a/1", b"old", cause=msgpack.packb(["me", "a/1", 0])))
         reply = await write(made, put("a/1", b"new", cause=msgpack.packb(["you", "a/1", 1])))
-        steps = await made.store.ask(Causes(reply.revision))
+        steps = await made.store.ask(GetCauses(reply.revision))
         assert [(step.revision, step.actor) for step in steps] == [(2, "you"), (1, "me")]
-        assert [parts for _, parts in await made.store.ask(Changed("a/1"))] == [(b"old",), (b"new",)]
+        assert [parts for _, parts in await made.store.ask(GetRecentValues("a/1"))] == [(b"old",), (b"new",)]
 
 
 @pytest.mark.real_loop
 async def test_a_transaction_compares_values_and_is_retried_safely() -> None:
     async with over_gateway() as made:
         await write(made, put("a/1", b"one"))
-        right = Compare("a/1", Target.VALUE, Relation.EQUAL, b"one")
+        right = Compare("a/1", CompareTarget.VALUE, CompareRelation.EQUAL, b"one")
         first = await made.store.ask(Txn([right], [put("a/2"), put("a/1", b"two")], request_id="r"))
         assert first.succeeded
         assert await made.store.ask(Txn([right], [put("a/2"), put("a/1", b"two")], request_id="r")) == first

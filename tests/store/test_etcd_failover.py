@@ -10,8 +10,8 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
 from actors.durable import etcd_client as of_actors
-from orchestrator.store.etcd.client import EtcdClient, EtcdUnavailable, EtcdUnknown
-from orchestrator.store.etcd.connections import Connections, NotSent
+from orchestrator.store.etcd.client import EtcdClient, EtcdOutcomeUnknown, EtcdUnavailable
+from orchestrator.store.etcd.connections import ConnectionPool, NotSent
 from tests.store.etcd import free_ports
 
 pytestmark = pytest.mark.real_loop
@@ -56,7 +56,7 @@ def dead():
 
 @pytest.fixture
 async def connections(url):
-    made = Connections(url)
+    made = ConnectionPool(url)
     yield made
     made.close()
 
@@ -92,7 +92,7 @@ async def test_a_connection_that_failed_is_not_used_again(connections, path, sec
 async def test_a_request_without_a_connection_was_not_sent(dead):
     for address in (dead, "http://127.0.0.1:port"):
         with pytest.raises(NotSent):
-            await Connections(address).post("/one", b"", 60)
+            await ConnectionPool(address).post("/one", b"", 60)
 
 
 @pytest.mark.parametrize(
@@ -108,14 +108,14 @@ async def test_calls_that_fail_together_all_go_on_with_the_next_member(make, dea
 
 
 async def test_a_write_during_a_change_of_the_leader_may_have_been_done(client):
-    with pytest.raises(EtcdUnknown, match="leader changed"):
+    with pytest.raises(EtcdOutcomeUnknown, match="leader changed"):
         await client.call("leaderless", {})
 
 
 async def test_the_watch_leaves_a_member_at_which_a_call_failed(client):
     async with aclosing(client.watch(1)) as watch, asyncio.timeout(60):
         assert await anext(watch) == {"created": True}
-        with pytest.raises(EtcdUnknown):
+        with pytest.raises(EtcdOutcomeUnknown):
             await client.call("cut", {})
         with pytest.raises(EtcdUnavailable):
             await anext(watch)

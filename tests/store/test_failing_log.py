@@ -3,7 +3,7 @@ from __future__ import annotations
 import pytest
 
 from actors import Down, System, child
-from orchestrator.raft.entry import Entry, HardState
+from orchestrator.raft.entry import HardState, LogEntry
 from orchestrator.store.errors import LogFailed
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.protocol import Batch, Change, Get
@@ -15,7 +15,7 @@ class FullLog(MemoryLog):
 
     full = False
 
-    async def append(self, state: HardState, entries: list[Entry]) -> None:
+    async def append(self, state: HardState, entries: list[LogEntry]) -> None:
         if self.full:
             raise LogFailed("the log", "append", "disk is full")
         await super().append(state, entries)

@@ -10,14 +10,15 @@ import pytest
 
 from actors import Refused, System
 from orchestrator.store import requests
-from orchestrator.store.gateway.answers import Header
-from orchestrator.store.gateway.kv import Puts, Reader
+from orchestrator.store.gateway.answers import ResponseHeader
+from orchestrator.store.gateway.kv import PutBatcher, RangeReader
 from orchestrator.store.gateway.messages import DeleteRangeRequest
-from orchestrator.store.gateway.txn import Transactions
+from orchestrator.store.gateway.txn import TxnHandlers
 from orchestrator.store.group import MemberLost
 from orchestrator.store.protocol import (
     Batch,
     Change,
+    ChangeOutcome,
     Changes,
     Get,
     GetReply,
@@ -28,7 +29,6 @@ from orchestrator.store.protocol import (
     MemberPromote,
     MemberRemove,
     MoveLeader,
-    Outcome,
     Range,
     Watch,
 )
@@ -112,9 +112,9 @@ async def test_a_transaction_of_the_gateway_sees_what_another_member_answered() 
         await members.ref(follower).ask(Batch([put("a/0")]))
         members.isolate(follower)
         await members.ref(leader).ask(Batch([put("a/1")]))
-        header = Header(1, follower)
+        header = ResponseHeader(1, follower)
         store = members.ref(follower)
-        transactions = Transactions(store, header, Reader(store, header), Puts(store))
+        transactions = TxnHandlers(store, header, RangeReader(store, header), PutBatcher(store))
         deleting = asyncio.create_task(transactions.delete_range(DeleteRangeRequest(key=b"a/1")))
         await system.clock.sleep(3.0)
         assert not deleting.done()
@@ -161,7 +161,7 @@ async def test_a_write_whose_answer_may_be_forgotten_is_unknown_and_happens_once
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """After its isolation the member learns the leader immediately, and retries the write before it has caught up."""
-    monkeypatch.setattr(requests, "MAX_REMEMBERED", 8)
+    monkeypatch.setattr(requests, "MAX_CACHED_REPLIES", 8)
     async with System() as system:
         members = Members(system)
         await members.start_all()
@@ -181,7 +181,7 @@ async def test_a_write_whose_answer_may_be_forgotten_is_unknown_and_happens_once
 
 
 async def test_a_member_that_was_cut_off_writes_anew_before_it_has_caught_up(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(requests, "MAX_REMEMBERED", 8)
+    monkeypatch.setattr(requests, "MAX_CACHED_REPLIES", 8)
     async with System() as system:
         members = Members(system)
         await members.start_all()
@@ -194,7 +194,7 @@ async def test_a_member_that_was_cut_off_writes_anew_before_it_has_caught_up(mon
         writing = asyncio.create_task(members.ref(follower).ask(Batch([put("b/0")]), timeout=20.0))
         await system.clock.sleep(0.1)
         members.cut.clear()
-        assert [result.outcome for result in (await writing).results] == [Outcome.DONE]
+        assert [result.outcome for result in (await writing).results] == [ChangeOutcome.DONE]
 
 
 async def test_a_watch_at_a_follower_goes_on_under_another_leader() -> None:

@@ -7,9 +7,9 @@ from collections.abc import Callable
 
 import pytest
 
-from orchestrator.store.commands import Write
-from orchestrator.store.machine import Machine
-from orchestrator.store.packed import BLOCK_RECORDS, pack, row, unpack
+from orchestrator.store.commands import WriteCommand
+from orchestrator.store.machine import StateMachine
+from orchestrator.store.packed import BLOCK_RECORDS, pack_block, to_packed_row, unpack_block
 from orchestrator.store.protocol import Change
 
 
@@ -17,11 +17,11 @@ from orchestrator.store.protocol import Change
 def test_a_block_gives_the_rows_that_it_took_whether_they_can_be_compressed_or_not(
     made: Callable[[int], bytes], small: bool
 ) -> None:
-    machine = Machine()
+    machine = StateMachine()
     for _ in range(BLOCK_RECORDS + 1):
-        machine.apply(Write(0, [Change("a/1", (made(500), made(500)))]))
-    records = machine.history.after(1)
-    block = pack(records)
+        machine.apply(WriteCommand(0, [Change("a/1", (made(500), made(500)))]))
+    records = machine.history.records_after(1)
+    block = pack_block(records)
     assert (len(block.rows) < BLOCK_RECORDS * 100) is small
     assert len(block.rows) < BLOCK_RECORDS * 1100
-    assert unpack(block) == [row(record) for record in records]
+    assert unpack_block(block) == [to_packed_row(record) for record in records]

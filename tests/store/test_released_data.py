@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from orchestrator import Cluster
-from orchestrator.apiserver.bootstrap.controller_roles import controller_roles
-from orchestrator.apiserver.bootstrap.roles import roles_and_bindings
-from orchestrator.apiserver.rbac import Rule, covers
+from orchestrator.apiserver.bootstrap.controller_roles import build_controller_roles
+from orchestrator.apiserver.bootstrap.roles import build_roles_and_bindings
+from orchestrator.apiserver.rbac import PolicyRule, find_uncovered_permissions
 
 ARCHIVE = Path(__file__).with_name("released") / "format-3.tar.xz"
 MOVING = {"resourceVersion", "generation", "annotations"}
@@ -63,8 +63,11 @@ async def test_the_roles_of_a_released_data_directory_get_the_permissions_of_thi
     with tarfile.open(ARCHIVE) as archive:
         archive.extractall(tmp_path, filter="data")
     async with Cluster(data_dir=tmp_path, nodes=2) as cluster:
-        for default in (*roles_and_bindings(), *controller_roles()):
+        for default in (*build_roles_and_bindings(), *build_controller_roles()):
             name = f"{default['kind']}/{default['metadata']['name']}"
             found = dict(await cluster.get(name))
-            assert not covers(map(Rule.of, found.get("rules", ())), map(Rule.of, default.get("rules", ()))), name
+            assert not find_uncovered_permissions(
+                map(PolicyRule.from_object, found.get("rules", ())),
+                map(PolicyRule.from_object, default.get("rules", ())),
+            ), name
             assert found.get("subjects", []) == default.get("subjects", []), name

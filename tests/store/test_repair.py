@@ -11,7 +11,7 @@ import pytest
 from actors import Ref, System, child
 from orchestrator.store.errors import LogCorrupt
 from orchestrator.store.protocol import Batch, Change, Range
-from orchestrator.store.repair import check, defragment, repair
+from orchestrator.store.repair import check_log, defragment, repair_log
 from orchestrator.store.sqlite_log import SqliteLog
 from orchestrator.store.store import Store
 
@@ -50,7 +50,7 @@ def content(path: Path) -> bytes:
 
 
 async def test_a_sound_log_is_said_to_be_sound(path: Path) -> None:
-    found = await check(str(path))
+    found = await check_log(str(path))
     assert found.damage == []
     assert (found.keys, found.revision) == (APPENDS, APPENDS)
 
@@ -58,17 +58,17 @@ async def test_a_sound_log_is_said_to_be_sound(path: Path) -> None:
 async def test_damage_is_named_and_changes_nothing(path: Path) -> None:
     change(path, "UPDATE batches SET data = zeroblob(90) WHERE id = 6")
     before = content(path)
-    found = await check(str(path))
+    found = await check_log(str(path))
     assert "row 6" in found.damage[0]
     assert content(path) == before
 
 
 async def test_a_repaired_log_has_everything_before_the_damage(path: Path) -> None:
     change(path, "UPDATE batches SET data = zeroblob(90) WHERE id = 6")
-    done = await repair(str(path))
+    done = await repair_log(str(path))
     assert "checksum" in done.reason
     assert done.dropped > 0
-    assert (await check(str(path))).damage == []
+    assert (await check_log(str(path))).damage == []
     kept = await with_store(path, keys)
     assert kept == sorted(f"k/{number}" for number in range(len(kept)))
     assert 0 < len(kept) < APPENDS
@@ -79,7 +79,7 @@ async def test_a_log_without_its_end_is_accepted_by_a_repair(path: Path) -> None
     change(path, "DELETE FROM batches WHERE id > 8")
     with pytest.raises(LogCorrupt, match="which was acknowledged"):
         await SqliteLog(path).open()
-    await repair(str(path))
+    await repair_log(str(path))
     assert len(await with_store(path, keys)) > 0
 
 
@@ -92,20 +92,20 @@ async def test_a_repaired_log_keeps_its_snapshot(path: Path) -> None:
 
     replica = Replica(SqliteLog(path))
     await replica.open()
-    while await replica.perform(lambda ready, done: None, lambda: None):
+    while await replica.process_ready(lambda ready, done: None, lambda: None):
         pass
-    await replica.snapshot()
+    await replica.take_snapshot()
     await replica.close()
     await with_store(path, fill)
     change(path, "UPDATE batches SET data = zeroblob(90) WHERE id = (SELECT max(id) FROM batches)")
-    await repair(str(path))
+    await repair_log(str(path))
     assert len(await with_store(path, keys)) == APPENDS
 
 
 async def test_entries_whose_snapshot_is_gone_cannot_be_repaired(path: Path) -> None:
     change(path, "DELETE FROM batches WHERE id < 6")
     with pytest.raises(LogCorrupt, match="the snapshot"):
-        await repair(str(path))
+        await repair_log(str(path))
 
 
 async def test_a_defragmented_log_is_smaller_and_has_the_same(path: Path) -> None:

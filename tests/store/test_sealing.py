@@ -8,28 +8,28 @@ from typing import Any
 import pytest
 
 from actors import Ref, System, child
-from orchestrator.raft.entry import Entry, HardState, Mark
-from orchestrator.store.backup import describe, save_offline
+from orchestrator.raft.entry import HardState, LogEntry, LogPosition
+from orchestrator.store.backup import describe_snapshot, save_offline
 from orchestrator.store.errors import LogCorrupt
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.protocol import Batch, Change, Get
-from orchestrator.store.repair import check
+from orchestrator.store.repair import check_log
 from orchestrator.store.sealing import (
+    ENCRYPTED_MARKER,
     KEY_BYTES,
-    MARKER,
+    EncryptedLog,
     KeyMissing,
     Keyring,
     KeysUnusable,
-    SealedLog,
     load_keys,
-    rotate,
+    rotate_keys,
 )
 from orchestrator.store.sqlite_log import SqliteLog
 from orchestrator.store.store import Store
 
 OLD, NEW = b"o" * KEY_BYTES, b"n" * KEY_BYTES
-SECRET = Entry(1, 1, b"\x93 core/secrets/default/token hunter2")
-PLAIN = Entry(2, 1, b"\x93 core/pods/default/web")
+SECRET = LogEntry(1, 1, b"\x93 core/secrets/default/token hunter2")
+PLAIN = LogEntry(2, 1, b"\x93 core/pods/default/web")
 STATE = HardState(1, 1, 0)
 
 
@@ -38,8 +38,8 @@ def nonces() -> Any:
     return lambda size: next(numbers).to_bytes(size, "big")
 
 
-def sealed(log: MemoryLog, *keys: bytes) -> SealedLog:
-    return SealedLog(log, Keyring(list(keys)), random_bytes=nonces())
+def sealed(log: MemoryLog, *keys: bytes) -> EncryptedLog:
+    return EncryptedLog(log, Keyring(list(keys)), random_bytes=nonces())
 
 
 async def test_what_has_a_secrets_key_in_it_is_sealed_and_read_back() -> None:
@@ -47,11 +47,11 @@ async def test_what_has_a_secrets_key_in_it_is_sealed_and_read_back() -> None:
     log = sealed(under, NEW)
     await log.open()
     await log.append(STATE, [SECRET, PLAIN])
-    await log.save_snapshot(Mark(1, 1), [b"core/secrets/x", b"core/pods/y"])
+    await log.save_snapshot(LogPosition(1, 1), [b"core/secrets/x", b"core/pods/y"])
     on_disk = (await under.open()).entries
     assert b"hunter2" not in on_disk[0].payload
     assert on_disk[1] == PLAIN
-    assert [chunk.startswith(MARKER) async for chunk in under.read_snapshot()] == [True, False]
+    assert [chunk.startswith(ENCRYPTED_MARKER) async for chunk in under.read_snapshot()] == [True, False]
     assert (await log.open()).entries == [SECRET, PLAIN]
     assert [chunk async for chunk in log.read_snapshot()] == [b"core/secrets/x", b"core/pods/y"]
     assert not log.statistics().rewrite
@@ -75,7 +75,7 @@ async def test_an_old_key_opens_and_a_snapshot_is_due_that_seals_anew() -> None:
     log = sealed(under, NEW, OLD)
     assert (await log.open()).entries == [SECRET]
     assert log.statistics().rewrite
-    await log.save_snapshot(Mark(1, 1), [b"core/secrets/x"])
+    await log.save_snapshot(LogPosition(1, 1), [b"core/secrets/x"])
     await log.truncate(1)
     assert not log.statistics().rewrite
     fresh = sealed(under, NEW)
@@ -95,12 +95,12 @@ async def test_sealed_entries_cannot_change_places_nor_change() -> None:
     under = MemoryLog()
     log = sealed(under, NEW)
     await log.open()
-    await log.append(STATE, [SECRET, Entry(2, 1, SECRET.payload)])
+    await log.append(STATE, [SECRET, LogEntry(2, 1, SECRET.payload)])
     first, second = (await under.open()).entries
     for harmed in (
-        [Entry(1, 1, second.payload), Entry(2, 1, first.payload)],
-        [Entry(1, 1, first.payload[:-1] + b"?"), second],
-        [Entry(1, 1, first.payload[:10]), second],
+        [LogEntry(1, 1, second.payload), LogEntry(2, 1, first.payload)],
+        [LogEntry(1, 1, first.payload[:-1] + b"?"), second],
+        [LogEntry(1, 1, first.payload[:10]), second],
     ):
         other = MemoryLog()
         await other.append(STATE, harmed)
@@ -112,7 +112,7 @@ def test_a_key_file_is_made_for_its_owner_and_rotated_in_front(tmp_path: Path) -
     path = tmp_path / "keys" / "file"
     first = load_keys(path).names
     assert path.stat().st_mode & 0o777 == 0o600
-    name = rotate(path)
+    name = rotate_keys(path)
     assert load_keys(path).names == [name, *first]
 
 
@@ -133,7 +133,7 @@ async def test_a_secret_is_nowhere_in_the_files_and_survives_a_rotation(tmp_path
 
     async def life(keys: list[bytes], work: Any) -> None:
         async with System() as system:
-            log = SealedLog(SqliteLog(path), Keyring(keys))
+            log = EncryptedLog(SqliteLog(path), Keyring(keys))
             await work(await system.spawn(child(lambda: Store(log), name="store")))
 
     async def write(store: Ref[Any]) -> None:
@@ -153,10 +153,10 @@ async def test_a_secret_is_nowhere_in_the_files_and_survives_a_rotation(tmp_path
 
     await life([OLD], write)
     with pytest.raises(KeyMissing):
-        await check(str(path))
-    assert (await check(str(path), Keyring([OLD]))).keys == 3
+        await check_log(str(path))
+    assert (await check_log(str(path), Keyring([OLD]))).keys == 3
     await save_offline(str(path), tmp_path / "saved", Keyring([OLD]))
-    assert describe(tmp_path / "saved").keys == 3
+    assert describe_snapshot(tmp_path / "saved").keys == 3
     await life([NEW, OLD], read)
     await life([NEW], read)
     assert b"hunter2" not in on_disk(tmp_path)

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from orchestrator.raft.entry import Entry
-from orchestrator.store.commands import Write, encode_command
-from orchestrator.store.machine import Applied, Machine
+from orchestrator.raft.entry import LogEntry
+from orchestrator.store.commands import WriteCommand, encode_command
+from orchestrator.store.machine import ApplyResult, StateMachine
 from orchestrator.store.protocol import Change
 from tests.store.checks import Violation, clients, leases, registers, watching
 from tests.store.checks.model import Model, replay
@@ -38,7 +38,7 @@ def read(value: bytes | None, began: float, ended: float, revision: int = 1) -> 
 def model(*values: bytes) -> Model:
     made = Model()
     for value in values:
-        made.apply(Write(0, [Change("a", (value,))]))
+        made.apply(WriteCommand(0, [Change("a", (value,))]))
     return made
 
 
@@ -102,23 +102,23 @@ def test_a_revision_that_goes_back_in_time_is_found() -> None:
 
 
 def test_a_proposal_that_is_applied_twice_is_found() -> None:
-    command = Write(0, [Change("a", (b"1",))], "request")
-    machine = Machine()
-    committed = {index: Entry(index, 1, encode_command(command)) for index in (1, 2)}
-    first: dict[int, Applied | None] = {1: machine.apply(command)}
+    command = WriteCommand(0, [Change("a", (b"1",))], "request")
+    machine = StateMachine()
+    committed = {index: LogEntry(index, 1, encode_command(command)) for index in (1, 2)}
+    first: dict[int, ApplyResult | None] = {1: machine.apply(command)}
     assert replay(committed, {**first, 2: machine.apply(command)}).revision == 1
-    again = Machine()
+    again = StateMachine()
     for index in (1, 2):
-        first[index] = again.apply(Write(0, command.changes, str(index)))
+        first[index] = again.apply(WriteCommand(0, command.changes, str(index)))
     with pytest.raises(Violation, match="the model"):
         replay(committed, first)
 
 
 def test_another_entry_at_an_index_is_found() -> None:
     safety = Safety()
-    safety.applied(1, 1, Entry(1, 1), None)
+    safety.applied(1, 1, LogEntry(1, 1), None)
     with pytest.raises(Violation, match="state-machine safety"):
-        safety.applied(2, 2, Entry(1, 2), None)
+        safety.applied(2, 2, LogEntry(1, 2), None)
 
 
 def test_a_lease_that_ends_early_or_lives_on_is_found() -> None:

@@ -2,11 +2,18 @@ import random
 
 import pytest
 
-from orchestrator.store.commands import Command, CompactTo, Grant, Revoke, Transact, Write
-from orchestrator.store.machine import Machine
+from orchestrator.store.commands import (
+    Command,
+    CompactCommand,
+    GrantLeaseCommand,
+    RevokeLeaseCommand,
+    TxnCommand,
+    WriteCommand,
+)
+from orchestrator.store.machine import StateMachine
 from orchestrator.store.protocol import Change, Range
-from orchestrator.store.reading import read
-from orchestrator.store.snapshot import Unreadable, dump, load
+from orchestrator.store.reading import read_range
+from orchestrator.store.snapshot import UnreadableSnapshot, dump_snapshot, load_snapshot
 
 
 def random_change(draw: random.Random, leases: list[int]) -> Change:
@@ -18,24 +25,24 @@ def random_change(draw: random.Random, leases: list[int]) -> Change:
     return Change(key, parts, None, fields, draw.choice([0, 0, *leases]))
 
 
-def lived(seed: int) -> Machine:
+def lived(seed: int) -> StateMachine:
     """A state machine after random writes, transactions, expired leases and compactions."""
     draw = random.Random(seed)
-    machine = Machine()
+    machine = StateMachine()
     leases: list[int] = []
     for at in range(60):
-        command: Command = Write(at, [random_change(draw, leases) for _ in range(4)], f"r{at}")
+        command: Command = WriteCommand(at, [random_change(draw, leases) for _ in range(4)], f"r{at}")
         chance = draw.random()
         if chance < 0.1:
-            leases.append(machine.leases.granted + 1)
-            command = Grant(at, 1000)
+            leases.append(machine.leases.last_generated_id + 1)
+            command = GrantLeaseCommand(at, 1000)
         elif chance < 0.2 and leases:
-            command = Revoke(at, leases.pop())
+            command = RevokeLeaseCommand(at, leases.pop())
         elif chance < 0.3:
-            command = CompactTo(at, draw.randint(machine.history.compacted, machine.revision))
+            command = CompactCommand(at, draw.randint(machine.history.compacted, machine.revision))
         elif chance < 0.4:
             changes = {change.key: change for change in (random_change(draw, leases) for _ in range(3))}
-            command = Transact(at, [], list(changes.values()), [])
+            command = TxnCommand(at, [], list(changes.values()), [])
         machine.apply(command)
     return machine
 
@@ -43,14 +50,14 @@ def lived(seed: int) -> Machine:
 @pytest.mark.parametrize("seed", range(20))
 def test_a_restored_machine_answers_as_the_one_that_was_saved(seed: int) -> None:
     machine = lived(seed)
-    restored = load(list(dump(machine)))
+    restored = load_snapshot(list(dump_snapshot(machine)))
     assert restored.revision == machine.revision
     for revision in range(machine.history.compacted, machine.revision + 1):
         for fields in ({}, {"node": "a"}):
             query = Range("p/", revision=revision, fields=fields)
-            assert read(restored, query) == read(machine, query)
+            assert read_range(restored, query) == read_range(machine, query)
     compacted = machine.history.compacted
-    assert restored.history.after(compacted) == machine.history.after(compacted)
+    assert restored.history.records_after(compacted) == machine.history.records_after(compacted)
     assert restored.history.bytes == machine.history.bytes
     assert restored.requests.items() == machine.requests.items()
 
@@ -58,28 +65,28 @@ def test_a_restored_machine_answers_as_the_one_that_was_saved(seed: int) -> None
 @pytest.mark.parametrize("seed", range(10))
 def test_a_restored_machine_goes_on_like_the_one_that_was_saved(seed: int) -> None:
     machine = lived(seed)
-    restored = load(list(dump(machine)))
+    restored = load_snapshot(list(dump_snapshot(machine)))
     draw = random.Random(seed)
     leases = [lease.lease for lease in machine.leases.all()]
-    commands: list[Command] = [Write(100, [random_change(draw, leases) for _ in range(9)])]
-    commands += [Revoke(101, lease) for lease in leases]
-    commands.append(CompactTo(102, machine.revision))
+    commands: list[Command] = [WriteCommand(100, [random_change(draw, leases) for _ in range(9)])]
+    commands += [RevokeLeaseCommand(101, lease) for lease in leases]
+    commands.append(CompactCommand(102, machine.revision))
     for command in commands:
         assert restored.apply(command) == machine.apply(command)
-    assert list(dump(restored))[1:] == list(dump(load(list(dump(restored)))))[1:]
+    assert list(dump_snapshot(restored))[1:] == list(dump_snapshot(load_snapshot(list(dump_snapshot(restored)))))[1:]
 
 
 def test_a_snapshot_is_of_the_moment_it_was_asked_for() -> None:
-    machine = Machine()
-    machine.apply(Write(0, [Change("a/1", (b"then",))]))
-    chunks = dump(machine)
-    machine.apply(Write(0, [Change("a/1", (b"later",)), Change("a/2", (b"later",))]))
-    restored = load(chunks)
+    machine = StateMachine()
+    machine.apply(WriteCommand(0, [Change("a/1", (b"then",))]))
+    chunks = dump_snapshot(machine)
+    machine.apply(WriteCommand(0, [Change("a/1", (b"later",)), Change("a/2", (b"later",))]))
+    restored = load_snapshot(chunks)
     assert [(value.key, value.parts) for value in restored.live.values()] == [("a/1", (b"then",))]
 
 
 def test_what_is_no_snapshot_is_refused() -> None:
-    with pytest.raises(Unreadable, match="expected a chunk of a snapshot"):
-        load([b"\xc1"])
-    with pytest.raises(Unreadable, match="found no chunk"):
-        load([])
+    with pytest.raises(UnreadableSnapshot, match="expected a chunk of a snapshot"):
+        load_snapshot([b"\xc1"])
+    with pytest.raises(UnreadableSnapshot, match="found no chunk"):
+        load_snapshot([])

@@ -5,25 +5,31 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.store.snapshot_file import SnapshotDamaged, frame, read, verify, write
+from orchestrator.store.snapshot_file import (
+    SnapshotDamaged,
+    frame_chunks,
+    read_snapshot_file,
+    verify_snapshot_file,
+    write_snapshot_file,
+)
 
 CHUNKS = [b"first", b"", b"x" * 100_000]
 
 
 def test_what_was_written_is_read(tmp_path: Path) -> None:
-    size = write(tmp_path / "file", frame(CHUNKS))
+    size = write_snapshot_file(tmp_path / "file", frame_chunks(CHUNKS))
     assert size == (tmp_path / "file").stat().st_size
-    assert list(read(tmp_path / "file")) == CHUNKS
-    assert verify(tmp_path / "file") == 3
+    assert list(read_snapshot_file(tmp_path / "file")) == CHUNKS
+    assert verify_snapshot_file(tmp_path / "file") == 3
 
 
 def test_a_cut_file_is_refused(tmp_path: Path) -> None:
-    write(tmp_path / "file", frame(CHUNKS))
+    write_snapshot_file(tmp_path / "file", frame_chunks(CHUNKS))
     whole = (tmp_path / "file").read_bytes()
     for size in (0, 10, 16, 20, 60, len(whole) - 1):
         (tmp_path / "file").write_bytes(whole[:size])
         with pytest.raises(SnapshotDamaged, match="no whole snapshot"):
-            verify(tmp_path / "file")
+            verify_snapshot_file(tmp_path / "file")
 
 
 def test_an_unfinished_file_does_not_take_the_name(tmp_path: Path) -> None:
@@ -32,5 +38,5 @@ def test_an_unfinished_file_does_not_take_the_name(tmp_path: Path) -> None:
         raise RuntimeError("the disk is gone")
 
     with pytest.raises(RuntimeError):
-        write(tmp_path / "file", pieces())
+        write_snapshot_file(tmp_path / "file", pieces())
     assert not (tmp_path / "file").exists()

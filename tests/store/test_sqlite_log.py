@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.raft.entry import Entry, HardState, Mark
+from orchestrator.raft.entry import HardState, LogEntry, LogPosition
 from orchestrator.store.errors import ForeignLog, LogCorrupt, LogFailed, LogLocked, UnknownFormat
-from orchestrator.store.log import Recovered
+from orchestrator.store.log import RecoveredLog
 from orchestrator.store.schema import FORMAT
 from orchestrator.store.sqlite_log import SqliteLog
 
@@ -24,8 +24,8 @@ async def log(tmp_path: Path) -> AsyncIterator[SqliteLog]:
     await log.close()
 
 
-def entries(first: int, last: int, term: int = 1) -> list[Entry]:
-    return [Entry(index, term, b"payload %d" % index) for index in range(first, last + 1)]
+def entries(first: int, last: int, term: int = 1) -> list[LogEntry]:
+    return [LogEntry(index, term, b"payload %d" % index) for index in range(first, last + 1)]
 
 
 def change_file(log: SqliteLog, sql: str, *parameters: object) -> None:
@@ -35,7 +35,7 @@ def change_file(log: SqliteLog, sql: str, *parameters: object) -> None:
     connection.close()
 
 
-async def reopen(log: SqliteLog) -> Recovered:
+async def reopen(log: SqliteLog) -> RecoveredLog:
     await log.close()
     return await log.open()
 
@@ -61,17 +61,17 @@ async def test_entries_at_the_same_index_take_the_place_of_all_after_them(log: S
 
 async def test_the_log_is_written_ahead_and_synced_in_full(log: SqliteLog) -> None:
     assert log._connection is not None
-    found = [(await log._query(f"PRAGMA {name}"))[0][0] for name in ("journal_mode", "synchronous")]
+    found = [(await log._run_query(f"PRAGMA {name}"))[0][0] for name in ("journal_mode", "synchronous")]
     assert found == ["wal", 3]
 
 
 async def test_a_truncated_log_keeps_what_follows_and_the_hard_state(log: SqliteLog) -> None:
     for index in range(1, 5):
         await log.append(HardState(1, 1, index - 1), entries(index, index))
-    await log.save_snapshot(Mark(4, 1), [b"chunk"])
+    await log.save_snapshot(LogPosition(4, 1), [b"chunk"])
     await log.truncate(4)
     found = await reopen(log)
-    assert found.snapshot == Mark(4, 1)
+    assert found.snapshot == LogPosition(4, 1)
     assert found.state == HardState(1, 1, 3)
     await log.append(HardState(1, 1, 4), entries(5, 5))
     assert (await reopen(log)).entries[-1] == entries(5, 5)[0]
@@ -79,9 +79,9 @@ async def test_a_truncated_log_keeps_what_follows_and_the_hard_state(log: Sqlite
 
 async def test_a_snapshot_takes_the_place_of_the_one_before(log: SqliteLog) -> None:
     await log.append(HardState(1, 1, 0), entries(1, 2))
-    await log.save_snapshot(Mark(1, 1), [b"old", b"one"])
-    await log.save_snapshot(Mark(2, 1), [b"new"])
-    assert (await reopen(log)).snapshot == Mark(2, 1)
+    await log.save_snapshot(LogPosition(1, 1), [b"old", b"one"])
+    await log.save_snapshot(LogPosition(2, 1), [b"new"])
+    assert (await reopen(log)).snapshot == LogPosition(2, 1)
     assert [chunk async for chunk in log.read_snapshot()] == [b"new"]
 
 
@@ -91,11 +91,11 @@ async def test_a_snapshot_that_was_not_completed_is_as_if_never_begun(log: Sqlit
         raise RuntimeError("the process dies here")
 
     await log.append(HardState(1, 1, 0), entries(1, 2))
-    await log.save_snapshot(Mark(1, 1), [b"old"])
+    await log.save_snapshot(LogPosition(1, 1), [b"old"])
     with pytest.raises(RuntimeError, match="dies"):
-        await log.save_snapshot(Mark(2, 1), chunks())
-    assert (await reopen(log)).snapshot == Mark(1, 1)
-    await log.save_snapshot(Mark(2, 1), [b"whole"])
+        await log.save_snapshot(LogPosition(2, 1), chunks())
+    assert (await reopen(log)).snapshot == LogPosition(1, 1)
+    await log.save_snapshot(LogPosition(2, 1), [b"whole"])
     assert [chunk async for chunk in log.read_snapshot()] == [b"whole"]
 
 
@@ -124,7 +124,7 @@ async def test_an_append_that_was_cut_is_reported(log: SqliteLog, tmp_path: Path
 
 
 async def test_a_snapshot_row_that_changed_is_refused(log: SqliteLog) -> None:
-    await log.save_snapshot(Mark(1, 1), [b"chunk"])
+    await log.save_snapshot(LogPosition(1, 1), [b"chunk"])
     await log.close()
     change_file(log, "UPDATE snapshots SET at = 2")
     with pytest.raises(LogCorrupt, match="the checksum of its row"):
@@ -135,7 +135,7 @@ async def test_entries_that_replaced_all_of_a_truncated_log_stand(log: SqliteLog
     await log.append(HardState(1, 1, 0), entries(1, 3))
     await log.append(HardState(1, 1, 0), entries(4, 10))
     await log.append(HardState(2, 1, 0), entries(3, 4, term=2))
-    await log.save_snapshot(Mark(3, 2), [b"chunk"])
+    await log.save_snapshot(LogPosition(3, 2), [b"chunk"])
     await log.truncate(3)
     assert (await reopen(log)).entries == entries(3, 4, term=2)
 
@@ -170,7 +170,7 @@ async def test_a_newer_format_is_refused(log: SqliteLog) -> None:
 async def test_a_flipped_bit_in_an_entry_is_refused(log: SqliteLog) -> None:
     await log.append(HardState(1, 1, 0), entries(1, 1))
     await log.append(HardState(1, 1, 1), entries(2, 2))
-    ((data,),) = await log._query("SELECT data FROM batches WHERE id = 1")
+    ((data,),) = await log._run_query("SELECT data FROM batches WHERE id = 1")
     await log.close()
     change_file(log, "UPDATE batches SET data = ? WHERE id = 1", data[:-1] + bytes([data[-1] ^ 1]))
     with pytest.raises(LogCorrupt, match="row 1, entry 1: expected checksum"):
@@ -205,7 +205,7 @@ async def test_a_log_that_ends_before_what_is_committed_is_refused(log: SqliteLo
 
 
 async def test_a_damaged_snapshot_is_refused(log: SqliteLog) -> None:
-    await log.save_snapshot(Mark(1, 1), [b"chunk"])
+    await log.save_snapshot(LogPosition(1, 1), [b"chunk"])
     await log.close()
     change_file(log, "UPDATE chunks SET data = ?", b"chunK")
     await log.open()
@@ -215,9 +215,9 @@ async def test_a_damaged_snapshot_is_refused(log: SqliteLog) -> None:
 
 async def test_a_full_disk_fails_the_append_and_every_one_after_it(log: SqliteLog) -> None:
     await log.append(HardState(1, 1, 0), entries(1, 1))
-    ((pages,),) = await log._query("PRAGMA page_count")
-    await log._query(f"PRAGMA max_page_count = {pages}")
-    large = Entry(2, 1, b"x" * 100_000)
+    ((pages,),) = await log._run_query("PRAGMA page_count")
+    await log._run_query(f"PRAGMA max_page_count = {pages}")
+    large = LogEntry(2, 1, b"x" * 100_000)
     with pytest.raises(LogFailed, match="append failed: database or disk is full"):
         await log.append(HardState(1, 1, 1), [large])
     with pytest.raises(LogFailed):
@@ -227,19 +227,19 @@ async def test_a_full_disk_fails_the_append_and_every_one_after_it(log: SqliteLo
 
 async def test_a_cancelled_append_leaves_no_open_transaction(log: SqliteLog) -> None:
     for index in range(1, 40):
-        append = asyncio.ensure_future(log.append(HardState(1, 1, 0), [Entry(1, 1, b"%d" % index)]))
+        append = asyncio.ensure_future(log.append(HardState(1, 1, 0), [LogEntry(1, 1, b"%d" % index)]))
         await asyncio.sleep(0)
         append.cancel()
         await asyncio.gather(append, return_exceptions=True)
         found = await reopen(log)
         assert found.entries == [] or found.entries[0].payload.isdigit()
-    await log.append(HardState(1, 1, 0), [Entry(1, 1, b"last")])
-    assert (await reopen(log)).entries == [Entry(1, 1, b"last")]
+    await log.append(HardState(1, 1, 0), [LogEntry(1, 1, b"last")])
+    assert (await reopen(log)).entries == [LogEntry(1, 1, b"last")]
 
 
 async def test_a_checkpoint_keeps_what_was_appended(log: SqliteLog) -> None:
-    await log.append(HardState(1, 1, 0), [Entry(1, 1, b"x" * (5 << 20))])
-    await log.tidy()
+    await log.append(HardState(1, 1, 0), [LogEntry(1, 1, b"x" * (5 << 20))])
+    await log.checkpoint()
     assert len((await reopen(log)).entries[0].payload) == 5 << 20
 
 
@@ -251,15 +251,15 @@ async def test_a_closed_log_refuses_to_append(log: SqliteLog) -> None:
 
 async def test_a_large_log_and_an_old_snapshot_are_removed_step_by_step(log: SqliteLog) -> None:
     for index in range(1, 41):
-        await log.append(HardState(1, 1, 0), [Entry(index, 1, b"x" * (256 << 10))])
-    await log.save_snapshot(Mark(20, 1), [b"old %d" % number for number in range(20)])
+        await log.append(HardState(1, 1, 0), [LogEntry(index, 1, b"x" * (256 << 10))])
+    await log.save_snapshot(LogPosition(20, 1), [b"old %d" % number for number in range(20)])
     await log.truncate(20)
-    await log.save_snapshot(Mark(39, 1), [b"new"])
+    await log.save_snapshot(LogPosition(39, 1), [b"new"])
     await log.truncate(39)
     found = await reopen(log)
     assert [entry.index for entry in found.entries] == [40]
     assert [chunk async for chunk in log.read_snapshot()] == [b"new"]
-    rows = await log._query("SELECT (SELECT count(*) FROM batches), (SELECT count(*) FROM chunks)")
+    rows = await log._run_query("SELECT (SELECT count(*) FROM batches), (SELECT count(*) FROM chunks)")
     assert rows == [(1, 1)]
 
 

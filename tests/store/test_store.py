@@ -9,9 +9,9 @@ import pytest
 
 from actors import System, child
 from orchestrator.store.group import FromMember
-from orchestrator.store.log import Log
+from orchestrator.store.log import StoreLog
 from orchestrator.store.memory_log import MemoryLog
-from orchestrator.store.protocol import Batch, Change, Outcome
+from orchestrator.store.protocol import Batch, Change, ChangeOutcome
 from orchestrator.store.sqlite_log import SqliteLog
 from orchestrator.store.store import Store
 from tests.store.conformance import PROMISES, Made
@@ -20,7 +20,7 @@ Promise = Callable[[Made], Awaitable[None]]
 every_promise = pytest.mark.parametrize("promise", PROMISES, ids=lambda promise: promise.__name__)
 
 
-async def keep(promise: Promise, log: Log) -> None:
+async def keep(promise: Promise, log: StoreLog) -> None:
     async with System() as system:
         made = Made(system, await system.spawn(child(Store, log, name="store")), restart=lambda: restart())
 
@@ -48,7 +48,7 @@ async def test_words_that_no_member_knows_are_passed_over(frame: bytes) -> None:
         store = await system.spawn(child(Store, MemoryLog(), name="store"))
         await store.tell(FromMember(frame))
         reply = await store.ask(Batch([Change("a/1", (b"m",))]))
-        assert reply.results[0].outcome is Outcome.DONE
+        assert reply.results[0].outcome is ChangeOutcome.DONE
         statistics = system.statistics_of(store)
         assert statistics is not None
         assert statistics.restarts == 0

@@ -10,16 +10,16 @@ from typing import Any
 
 import pytest
 
-from orchestrator.raft.entry import Entry, HardState, Mark
+from orchestrator.raft.entry import HardState, LogEntry, LogPosition
 from orchestrator.store import upgrade
-from orchestrator.store.commands import Write, decode_command, encode_command
-from orchestrator.store.connection import Connection, connect
+from orchestrator.store.commands import WriteCommand, decode_command, encode_command
+from orchestrator.store.connection import SqliteConnection, connect
 from orchestrator.store.errors import LogCorrupt, LogFailed
-from orchestrator.store.machine import Machine
+from orchestrator.store.machine import StateMachine
 from orchestrator.store.protocol import Change
-from orchestrator.store.repair import check, repair
+from orchestrator.store.repair import check_log, repair_log
 from orchestrator.store.schema import FORMAT
-from orchestrator.store.snapshot import dump
+from orchestrator.store.snapshot import dump_snapshot
 from orchestrator.store.sqlite_log import SqliteLog
 from tests.store.older import Append, encode_batch_2, write_log
 
@@ -28,8 +28,8 @@ OLDER = [1, 2]
 ROWS = 2 * upgrade.UPGRADED_ROWS + 5
 
 
-def entry(index: int, term: int = 1) -> Entry:
-    return Entry(index, term, encode_command(Write(0, [Change(f"k/{index}", (b"v%d" % index,))])))
+def entry(index: int, term: int = 1) -> LogEntry:
+    return LogEntry(index, term, encode_command(WriteCommand(0, [Change(f"k/{index}", (b"v%d" % index,))])))
 
 
 APPENDS: list[Append] = [
@@ -42,9 +42,9 @@ ENTRIES = [entry(1), entry(2), entry(3, 2), entry(4, 2)]
 
 def snapshot_chunks() -> list[bytes]:
     """The chunks of a snapshot after the first entry."""
-    machine = Machine()
+    machine = StateMachine()
     machine.apply(decode_command(entry(1).payload))
-    return list(dump(machine))
+    return list(dump_snapshot(machine))
 
 
 SNAPSHOT = (1, 1, snapshot_chunks())
@@ -71,7 +71,7 @@ async def test_a_log_of_an_older_format_is_read_and_brought_to_this_one(path: Pa
     for expected in (older, FORMAT):
         log = SqliteLog(path)
         found = await log.open()
-        assert (found.state, found.snapshot, found.entries) == (HardState(2, 2, 2), Mark(1, 1), ENTRIES)
+        assert (found.state, found.snapshot, found.entries) == (HardState(2, 2, 2), LogPosition(1, 1), ENTRIES)
         assert [chunk async for chunk in log.read_snapshot()] == SNAPSHOT[2]
         assert log.format == expected
         await log.close()
@@ -99,7 +99,7 @@ async def test_more_rows_than_one_statement_rewrites_are_all_rewritten(path: Pat
 class Failing:
     """A connection that fails after this number of statements, as on a full disk."""
 
-    def __init__(self, connection: Connection, statements: int) -> None:
+    def __init__(self, connection: SqliteConnection, statements: int) -> None:
         self._connection = connection
         self._left = statements
 
@@ -119,7 +119,7 @@ async def test_an_upgrade_that_ends_early_has_changed_nothing(path: Path, older:
     failures = 0
     for statements in range(100):
 
-        async def failing(path: str, after: int = statements) -> Connection:
+        async def failing(path: str, after: int = statements) -> SqliteConnection:
             return Failing(await connect(path), after)
 
         log = SqliteLog(path, connect=failing)
@@ -131,17 +131,17 @@ async def test_an_upgrade_that_ends_early_has_changed_nothing(path: Path, older:
             if user_version(path) == FORMAT:
                 break  # the upgrade was complete; a later statement failed
             assert user_version(path) == older
-            assert (await check(str(path))).damage == []
+            assert (await check_log(str(path))).damage == []
         finally:
             await log.close()
     assert failures > 15
-    assert (await check(str(path))).revision == 4
+    assert (await check_log(str(path))).revision == 4
 
 
 @pytest.mark.parametrize("older", OLDER)
 async def test_a_check_says_the_format_and_leaves_it(path: Path, older: int) -> None:
     write_log(path, older, APPENDS)
-    found = await check(str(path))
+    found = await check_log(str(path))
     assert (found.format, found.damage, found.entries, found.revision) == (older, [], 4, 4)
     assert user_version(path) == older
 
@@ -154,19 +154,19 @@ async def test_damage_in_an_older_log_is_named_and_nothing_is_upgraded(path: Pat
     with pytest.raises(LogCorrupt, match="row 3, entry 4: expected checksum"):
         await SqliteLog(path).open()
     assert user_version(path) == older
-    assert "entry 4" in (await check(str(path))).damage[0]
+    assert "entry 4" in (await check_log(str(path))).damage[0]
 
 
 @pytest.mark.parametrize("older", OLDER)
 async def test_an_older_log_is_repaired_into_this_format(path: Path, older: int) -> None:
     write_log(path, older, APPENDS, SNAPSHOT)
     execute(path, "UPDATE batches SET data = zeroblob(90) WHERE id = 3")
-    found = await repair(str(path))
+    found = await repair_log(str(path))
     assert (found.kept, found.last, found.dropped) == (3, 3, 1)
     log = SqliteLog(path)
     recovered = await log.open()
     await log.close()
-    assert (recovered.snapshot, recovered.entries) == (Mark(1, 1), [entry(1), entry(2), entry(3)])
+    assert (recovered.snapshot, recovered.entries) == (LogPosition(1, 1), [entry(1), entry(2), entry(3)])
     assert user_version(path) == FORMAT
 
 
@@ -179,7 +179,7 @@ async def test_a_row_from_another_time_of_the_log_is_refused(path: Path) -> None
     await log.close()
     other = SqliteLog(path.parent / "other.sqlite")
     await other.open()
-    await other.append(HardState(1, 1, 0), [Entry(1, 1, b"another one")])
+    await other.append(HardState(1, 1, 0), [LogEntry(1, 1, b"another one")])
     await other.append(HardState(1, 1, 1), [entry(2)])
     await other.close()
     with closing(sqlite3.connect(other.path)) as connection:

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.store.batch import Damaged
-from orchestrator.store.wal import Tail, inspect
+from orchestrator.store.batch import BatchDamaged
+from orchestrator.store.wal import WalTail, inspect_wal
 
 ROWS = 20
 FRAME_BYTES = 4096 + 24
@@ -30,46 +30,46 @@ def flipped(data: bytes, position: int) -> bytes:
 
 
 def test_a_whole_log_has_no_tail(wal: bytes) -> None:
-    assert inspect(wal) == Tail(ROWS + 1, 0, 0)
+    assert inspect_wal(wal) == WalTail(ROWS + 1, 0, 0)
 
 
 def test_a_log_that_was_never_written_has_no_tail() -> None:
-    assert inspect(b"") == Tail(0, 0, 0)
+    assert inspect_wal(b"") == WalTail(0, 0, 0)
 
 
 def test_a_log_that_was_reserved_and_never_written_has_no_tail() -> None:
-    assert inspect(bytes(1 << 20)) == Tail(0, 0, 0)
+    assert inspect_wal(bytes(1 << 20)) == WalTail(0, 0, 0)
 
 
 def test_what_is_reserved_behind_a_log_changes_nothing(wal: bytes) -> None:
     reserve = bytes(100 * FRAME_BYTES + 77)
-    assert inspect(wal + reserve) == inspect(wal)
+    assert inspect_wal(wal + reserve) == inspect_wal(wal)
     torn = flipped(wal, len(wal) - 50)
-    assert inspect(torn + reserve) == inspect(torn)
-    with pytest.raises(Damaged, match="header"):
-        inspect(bytes(32) + wal[32:] + reserve)
+    assert inspect_wal(torn + reserve) == inspect_wal(torn)
+    with pytest.raises(BatchDamaged, match="header"):
+        inspect_wal(bytes(32) + wal[32:] + reserve)
 
 
 def test_an_append_that_was_cut_is_a_tail(wal: bytes) -> None:
-    tail = inspect(wal[:-FRAME_BYTES])
+    tail = inspect_wal(wal[:-FRAME_BYTES])
     assert tail.transactions == ROWS
     assert 0 < tail.frames < 5
 
 
 def test_damage_in_the_last_append_is_a_tail(wal: bytes) -> None:
-    assert inspect(flipped(wal, len(wal) - 50)).transactions == ROWS
+    assert inspect_wal(flipped(wal, len(wal) - 50)).transactions == ROWS
 
 
 @pytest.mark.parametrize("part", [0.1, 0.3, 0.5, 0.7, 0.9])
 def test_damage_before_the_last_append_was_acknowledged(wal: bytes, part: float) -> None:
-    with pytest.raises(Damaged, match="whole transactions after it"):
-        inspect(flipped(wal, int(len(wal) * part)))
+    with pytest.raises(BatchDamaged, match="whole transactions after it"):
+        inspect_wal(flipped(wal, int(len(wal) * part)))
 
 
 @pytest.mark.parametrize("position", range(32))
 def test_a_damaged_header_is_told(wal: bytes, position: int) -> None:
-    with pytest.raises(Damaged, match="header"):
-        inspect(flipped(wal, position))
+    with pytest.raises(BatchDamaged, match="header"):
+        inspect_wal(flipped(wal, position))
 
 
 def test_frames_from_before_a_checkpoint_do_not_count(tmp_path: Path) -> None:
@@ -79,5 +79,5 @@ def test_frames_from_before_a_checkpoint_do_not_count(tmp_path: Path) -> None:
     connection.execute("INSERT INTO rows VALUES (zeroblob(50000))")
     connection.execute("PRAGMA wal_checkpoint(PASSIVE)")
     connection.execute("INSERT INTO rows VALUES (1)")
-    assert inspect((tmp_path / "file.db-wal").read_bytes()) == Tail(1, 0, 0)
+    assert inspect_wal((tmp_path / "file.db-wal").read_bytes()) == WalTail(1, 0, 0)
     connection.close()

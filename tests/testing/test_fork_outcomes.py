@@ -18,7 +18,7 @@ from orchestrator.client.kinds import (
     REPLICASETS,
     STATEFULSETS,
 )
-from orchestrator.testing.forking import look, restore_in_place
+from orchestrator.testing.forking import read_workload_pods, restore_in_place
 from tests.testing.operations import OPERATIONS, SHOP, Operation
 
 KINDS = (NODES, PRIORITYCLASSES, DEPLOYMENTS, REPLICASETS, STATEFULSETS, DAEMONSETS, PODDISRUPTIONBUDGETS, PODS)
@@ -38,7 +38,10 @@ async def outcome(cluster: Cluster, operation: Operation) -> Object:
     said = await operation(cluster)
     await cluster.advance(seconds=SECONDS)
     refused = sorted(said) if isinstance(said, list) and all(isinstance(one, str) for one in said) else []
-    return {"refused": refused, **{name: (one.ready, len(one.waiting)) for name, one in (await look(cluster)).items()}}
+    return {
+        "refused": refused,
+        **{name: (one.ready, len(one.waiting)) for name, one in (await read_workload_pods(cluster)).items()},
+    }
 
 
 async def compared(operation: Operation) -> tuple[Object, Object]:

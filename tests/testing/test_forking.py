@@ -13,7 +13,7 @@ from orchestrator.client.kinds import (
     STATEFULSETS,
     Kind,
 )
-from orchestrator.testing.forking import Workload, changes, look, restore_in_place
+from orchestrator.testing.forking import WorkloadPods, describe_changes, read_workload_pods, restore_in_place
 
 KINDS: tuple[Kind, ...] = (NODES, DEPLOYMENTS, REPLICASETS, STATEFULSETS, DAEMONSETS, PODS)
 
@@ -50,12 +50,12 @@ async def test_every_pod_is_where_it_was(cluster: Cluster) -> None:
     await cluster.apply([*made, alone])
     await cluster.settle()
     await cluster.apply({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node-1"}, "spec": {}})
-    original = await look(cluster)
+    original = await read_workload_pods(cluster)
     assert sum(one.total for one in original.values()) == 14
     assert "node-1" not in original["deployment default/web"].ready
     async with Cluster(0, clock="virtual") as copy:
         assert await restore_in_place(copy, await dumped(cluster)) == []
-        assert {name: one.ready for name, one in (await look(copy)).items()} == {
+        assert {name: one.ready for name, one in (await read_workload_pods(copy)).items()} == {
             name: one.ready for name, one in original.items()
         }
         names = {pod.metadata.name for pod in await copy.list("pods", app="web")}
@@ -63,12 +63,12 @@ async def test_every_pod_is_where_it_was(cluster: Cluster) -> None:
 
 
 def test_changes_name_the_nodes() -> None:
-    before = {"deployment default/web": Workload({"a": 2, "b": 1}), "pod default/one": Workload({"a": 1})}
-    after = {"deployment default/web": Workload({"b": 2}, ("default/web-x",))}
-    assert changes(before, after) == [
+    before = {"deployment default/web": WorkloadPods({"a": 2, "b": 1}), "pod default/one": WorkloadPods({"a": 1})}
+    after = {"deployment default/web": WorkloadPods({"b": 2}, ("default/web-x",))}
+    assert describe_changes(before, after) == [
         "deployment default/web: 2 ready, 3 before; left a (2); now on b (1)",
         "pod default/one: 0 ready, 1 before; left a (1)",
     ]
-    assert changes(before, before) == []
-    old, new = Workload({"a": 2}, (), ("x", "y")), Workload({"a": 2}, (), ("x", "z"))
-    assert changes({"w": old}, {"w": new}) == ["w: 2 ready; 1 replaced"]
+    assert describe_changes(before, before) == []
+    old, new = WorkloadPods({"a": 2}, (), ("x", "y")), WorkloadPods({"a": 2}, (), ("x", "z"))
+    assert describe_changes({"w": old}, {"w": new}) == ["w: 2 ready; 1 replaced"]

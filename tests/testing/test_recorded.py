@@ -54,7 +54,7 @@ async def test_a_dump_is_restored(tmp_path: Path) -> None:
     path.write_text(await dumped())
     dump = recorded.load(path)
     assert len(dump) > 15
-    names = {fingerprint(obj) for obj in recorded.wanted(dump)}
+    names = {fingerprint(obj) for obj in recorded.select_user_objects(dump)}
     assert {"Deployment/shop/web", "Service/shop/web", "Job/default/once", "Namespace//shop"} <= names
     assert not any(name.startswith(("Pod/", "ReplicaSet/")) for name in names)
     for held in dump:

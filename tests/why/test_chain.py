@@ -11,9 +11,9 @@ from orchestrator import Behaviour, Cluster, Rule
 from orchestrator.client.kinds import PODS
 from orchestrator.client.protocol import Identity
 from orchestrator.store.protocol import Compact, Get
-from orchestrator.ui.reasons import reason, story
+from orchestrator.ui.reasons import build_chain_response, build_why_response
 from orchestrator.why.fields import changed_fields
-from orchestrator.why.report import lines
+from orchestrator.why.report import format_chain
 from orchestrator.why.search import Subject
 from tests.why.situations import pod, workload
 
@@ -124,9 +124,12 @@ async def test_a_user_learns_nothing_of_what_they_may_not_read(cluster: Cluster)
     await cluster.advance(seconds=5)
     (name,) = [one.metadata.name for one in await cluster.list("pods", app="web")]
     web, large = Subject(PODS, "default", name), Subject(PODS, "default", "large")
-    with cluster._passing():
-        told = await story(cluster.api, JANE, web, cluster.components.replay)
-        cause, waiting = await reason(cluster.api, JANE, web), await reason(cluster.api, JANE, large)
+    with cluster._let_time_pass():
+        told = await build_chain_response(cluster.api, JANE, web, cluster.components.explain_placement)
+        cause, waiting = (
+            await build_why_response(cluster.api, JANE, web),
+            await build_why_response(cluster.api, JANE, large),
+        )
     assert {step["object"] for step in told["steps"]} == {web.title}
     assert told["placement"]["sentence"] == "cannot be told: you may not list all nodes"
     assert cause["sentence"].endswith(": denied"), "neither its node nor its Secret is said to be missing"
@@ -165,4 +168,4 @@ def test_a_custom_object_may_have_any_status(status: object) -> None:
 
 def test_values_stay_text_on_a_terminal() -> None:
     step = {"revision": 7, "time": "", "by": "ann", "did": "changed x", "cause": 0, "fields": ["a: 1 -> \x1b[2J\nb"]}
-    assert list(lines({"steps": [step], "placement": None}, 0.0))[-1].strip() == "a: 1 -> \\x1b[2J\\nb"
+    assert list(format_chain({"steps": [step], "placement": None}, 0.0))[-1].strip() == "a: 1 -> \\x1b[2J\\nb"

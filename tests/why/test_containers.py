@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.why.containers import LONGEST_LINE, remedy, telling
+from orchestrator.why.containers import LONGEST_LINE, pick_error_line, suggest_setup_remedy
 
 
 @pytest.mark.parametrize(
@@ -18,12 +18,12 @@ from orchestrator.why.containers import LONGEST_LINE, remedy, telling
     ],
 )
 def test_the_last_line_that_speaks_of_trouble_is_quoted(log: str, line: str) -> None:
-    assert telling(log) == line
+    assert pick_error_line(log) == line
 
 
 def test_a_long_line_is_cut() -> None:
-    assert telling("error " * 1000).endswith("...")
-    assert len(telling("error " * 1000)) == LONGEST_LINE + 3
+    assert pick_error_line("error " * 1000).endswith("...")
+    assert len(pick_error_line("error " * 1000)) == LONGEST_LINE + 3
 
 
 @pytest.mark.parametrize(
@@ -36,4 +36,4 @@ def test_a_long_line_is_cut() -> None:
     ],
 )
 def test_only_a_failed_volume_is_blamed_on_volumes(reason: str, message: str, advice: str) -> None:
-    assert advice in remedy(reason, message)
+    assert advice in suggest_setup_remedy(reason, message)

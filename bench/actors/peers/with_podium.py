@@ -14,7 +14,7 @@ import msgspec
 
 from actors import Actor, Ask, Ref, System, Tell
 from bench.actors import remote
-from orchestrator.apimachinery.encoded import Encoded, encode
+from orchestrator.apimachinery.encoded import EncodedObject, encode
 
 
 class Address(msgspec.Struct, frozen=True):
@@ -58,7 +58,7 @@ class Reading(Tell):
 
 
 class Changed(Tell):
-    object: Encoded
+    object: EncodedObject
 
 
 class Place(Ask[dict[str, Any]]):

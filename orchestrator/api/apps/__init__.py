@@ -7,22 +7,22 @@
 from __future__ import annotations
 
 from orchestrator.api.apps import controller_revision, daemon_set, deployment, replica_set, stateful_set
-from orchestrator.api.apps.daemon_set import TEMPLATE_COUNT, check_daemon_set, default_daemon_set
-from orchestrator.api.apps.deployment import check_deployment, default_deployment
-from orchestrator.api.apps.replica_set import check_replica_set, default_replica_set
-from orchestrator.api.apps.stateful_set import check_stateful_set, default_stateful_set
+from orchestrator.api.apps.daemon_set import TEMPLATE_GENERATION, set_daemon_set_defaults, validate_daemon_set
+from orchestrator.api.apps.deployment import set_deployment_defaults, validate_deployment
+from orchestrator.api.apps.replica_set import set_replica_set_defaults, validate_replica_set
+from orchestrator.api.apps.stateful_set import set_stateful_set_defaults, validate_stateful_set
 
 __all__ = [
     "RULES",
-    "TEMPLATE_COUNT",
-    "check_daemon_set",
-    "check_deployment",
-    "check_replica_set",
-    "check_stateful_set",
-    "default_daemon_set",
-    "default_deployment",
-    "default_replica_set",
-    "default_stateful_set",
+    "TEMPLATE_GENERATION",
+    "set_daemon_set_defaults",
+    "set_deployment_defaults",
+    "set_replica_set_defaults",
+    "set_stateful_set_defaults",
+    "validate_daemon_set",
+    "validate_deployment",
+    "validate_replica_set",
+    "validate_stateful_set",
 ]
 
 RULES = (*deployment.RULES, *replica_set.RULES, *daemon_set.RULES, *stateful_set.RULES, *controller_revision.RULES)

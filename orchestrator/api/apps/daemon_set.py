@@ -5,22 +5,27 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from orchestrator.api.apps.workload import WIDE, check_template, selector_fixed, shown_strategy
-from orchestrator.api.cells import age_of, columns, labels_text, name_of, template_cells
-from orchestrator.api.core.disabled_fields import OF_WORKLOAD
+from orchestrator.api.apps.workload import (
+    WIDE,
+    format_strategy_for_error,
+    validate_selector_unchanged,
+    validate_workload_template,
+)
+from orchestrator.api.cells import build_template_cells, format_labels, format_object_age, name_of, parse_columns
+from orchestrator.api.core.disabled_fields import WORKLOAD_DISABLED_FIELDS
 from orchestrator.api.core.pod_defaults import default_template
 from orchestrator.api.core.warnings import template_warnings
 from orchestrator.api.counts import (
-    above_hundred,
     is_zero,
-    not_negative,
-    number_or_percent,
-    selector_of_template,
+    validate_at_most_100_percent,
+    validate_int_or_percent,
+    validate_non_negative,
+    validate_template_selector,
 )
 from orchestrator.api.strategy import setdefault, spec_changed
 from orchestrator.api.workload_rules import WorkloadRules
 from orchestrator.api.workload_status import (
-    check_daemon_set_status,
+    validate_daemon_set_status,
 )
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
@@ -32,11 +37,11 @@ from orchestrator.apimachinery.field import (
 )
 
 _SPEC = Path("spec")
-TEMPLATE_COUNT = "deprecated.daemonset.template.generation"
+TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 """The annotation with the generation of a DaemonSet's pod template, which each template change increments."""
 
 
-def default_daemon_set(obj: Object) -> None:
+def set_daemon_set_defaults(obj: Object) -> None:
     spec = obj.setdefault("spec", {})
     strategy = spec.setdefault("updateStrategy", {})
     if not strategy.get("type"):
@@ -48,64 +53,70 @@ def default_daemon_set(obj: Object) -> None:
     setdefault(spec, "revisionHistoryLimit", 10)
     default_template(spec.setdefault("template", {}))
     annotations = obj.setdefault("metadata", {}).get("annotations") or {}
-    if TEMPLATE_COUNT not in annotations:
-        obj["metadata"]["annotations"] = {**annotations, TEMPLATE_COUNT: "0"}
+    if TEMPLATE_GENERATION not in annotations:
+        obj["metadata"]["annotations"] = {**annotations, TEMPLATE_GENERATION: "0"}
 
 
-def _create_daemon_set(obj: Object) -> None:
-    OF_WORKLOAD.create(obj)
+def _prepare_for_create(obj: Object) -> None:
+    WORKLOAD_DISABLED_FIELDS.drop_on_create(obj)
     annotations = dict(obj["metadata"].get("annotations") or {})
-    annotations[TEMPLATE_COUNT] = "1"
+    annotations[TEMPLATE_GENERATION] = "1"
     obj["metadata"]["annotations"] = annotations
 
 
-def _update_daemon_set(new: Object, old: Object) -> None:
-    OF_WORKLOAD.update(new, old)
-    count = int((old["metadata"].get("annotations") or {}).get(TEMPLATE_COUNT) or 0)
+def _prepare_for_update(new: Object, old: Object) -> None:
+    WORKLOAD_DISABLED_FIELDS.drop_on_update(new, old)
+    count = int((old["metadata"].get("annotations") or {}).get(TEMPLATE_GENERATION) or 0)
     if (new.get("spec") or {}).get("template") != (old.get("spec") or {}).get("template"):
         count += 1
     if count:
         annotations = dict(new["metadata"].get("annotations") or {})
-        annotations[TEMPLATE_COUNT] = str(count)
+        annotations[TEMPLATE_GENERATION] = str(count)
         new["metadata"]["annotations"] = annotations
 
 
-def _keep_template_count(new: Object, old: Object) -> None:
+def _restore_template_generation(new: Object, old: Object) -> None:
     """A write to a DaemonSet's status does not change the generation of its pod template."""
-    count = (old["metadata"].get("annotations") or {}).get(TEMPLATE_COUNT)
+    count = (old["metadata"].get("annotations") or {}).get(TEMPLATE_GENERATION)
     if count is not None:
-        new["metadata"]["annotations"] = {**(new["metadata"].get("annotations") or {}), TEMPLATE_COUNT: count}
+        new["metadata"]["annotations"] = {**(new["metadata"].get("annotations") or {}), TEMPLATE_GENERATION: count}
 
 
-def check_daemon_set(obj: Object) -> list[FieldError]:
+def validate_daemon_set(obj: Object) -> list[FieldError]:
     spec = obj.get("spec") or {}
-    errors = selector_of_template(spec, "daemonset", _SPEC, demanded=False)
-    errors.extend(check_template(spec, "DaemonSet"))
-    errors.extend(not_negative(spec, _SPEC, "minReadySeconds", "revisionHistoryLimit"))
+    errors = validate_template_selector(spec, "daemonset", _SPEC, selector_required=False)
+    errors.extend(validate_workload_template(spec, "DaemonSet"))
+    errors.extend(validate_non_negative(spec, _SPEC, "minReadySeconds", "revisionHistoryLimit"))
     strategy = spec.get("updateStrategy") or {}
     path = _SPEC.child("updateStrategy")
     if strategy.get("type") not in ("OnDelete", "RollingUpdate"):
-        errors.append(not_supported(path, shown_strategy(strategy), ("RollingUpdate", "OnDelete")))
+        errors.append(not_supported(path, format_strategy_for_error(strategy), ("RollingUpdate", "OnDelete")))
     elif strategy["type"] == "RollingUpdate":
-        errors.extend(_check_daemon_rolling(strategy.get("rollingUpdate") or {}, path.child("rollingUpdate")))
+        errors.extend(_validate_rolling_update(strategy.get("rollingUpdate") or {}, path.child("rollingUpdate")))
     return errors
 
 
-def _check_daemon_percentages(obj: Object) -> list[FieldError]:
+def _validate_rolling_percentages(obj: Object) -> list[FieldError]:
     strategy, path = obj["spec"].get("updateStrategy") or {}, _SPEC.child("updateStrategy", "rollingUpdate")
     rolling = (strategy.get("rollingUpdate") or {}) if strategy.get("type") == "RollingUpdate" else {}
-    return [each for key in ("maxUnavailable", "maxSurge") for each in above_hundred(rolling.get(key), path.child(key))]
+    return [
+        error
+        for key in ("maxUnavailable", "maxSurge")
+        for error in validate_at_most_100_percent(rolling.get(key), path.child(key))
+    ]
 
 
-def _check_daemon_update(new: Object, old: Object) -> list[FieldError]:
+def _validate_daemon_set_update(new: Object, old: Object) -> list[FieldError]:
     """A stored DaemonSet with a percentage above 100 stays updatable."""
-    return selector_fixed(new, old) + ([] if _check_daemon_percentages(old) else _check_daemon_percentages(new))
+    return validate_selector_unchanged(new, old) + (
+        [] if _validate_rolling_percentages(old) else _validate_rolling_percentages(new)
+    )
 
 
-def _check_daemon_rolling(rolling: Object, path: Path) -> list[FieldError]:
+def _validate_rolling_update(rolling: Object, path: Path) -> list[FieldError]:
     unavailable, surge = rolling.get("maxUnavailable"), rolling.get("maxSurge")
-    errors = number_or_percent(unavailable, path.child("maxUnavailable"))
-    errors.extend(number_or_percent(surge, path.child("maxSurge")))
+    errors = validate_int_or_percent(unavailable, path.child("maxUnavailable"))
+    errors.extend(validate_int_or_percent(surge, path.child("maxSurge")))
     if not is_zero(unavailable) and not is_zero(surge):
         text = "may not be set when maxUnavailable is non-zero"
         errors.append(invalid(path.child("maxSurge"), surge, text))
@@ -115,7 +126,7 @@ def _check_daemon_rolling(rolling: Object, path: Path) -> list[FieldError]:
     return errors
 
 
-def _daemon_set_row(obj: Object, now: float) -> list[Any]:
+def _build_daemon_set_row(obj: Object, now: float) -> list[Any]:
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     counts = (
         "desiredNumberScheduled",
@@ -128,15 +139,15 @@ def _daemon_set_row(obj: Object, now: float) -> list[Any]:
     return [
         name_of(obj),
         *(status.get(key) or 0 for key in counts),
-        labels_text(template.get("nodeSelector")),
-        age_of(obj, now),
-        *template_cells(spec),
+        format_labels(template.get("nodeSelector")),
+        format_object_age(obj, now),
+        *build_template_cells(spec),
     ]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _DaemonSetRules(WorkloadRules):
-    def is_news(self, new: Object, old: Object | None) -> bool:
+    def should_warn(self, new: Object, old: Object | None) -> bool:
         return old is None or bool(new["spec"].get("template") != old["spec"].get("template"))
 
 
@@ -145,17 +156,17 @@ RULES = (
         group="apps",
         kind="DaemonSet",
         has_status=True,
-        counts=spec_changed,
-        default=default_daemon_set,
-        create=_create_daemon_set,
-        update=_update_daemon_set,
-        status=_keep_template_count,
-        check=check_daemon_set,
-        check_new=_check_daemon_percentages,
+        bumps_generation=spec_changed,
+        default=set_daemon_set_defaults,
+        create=_prepare_for_create,
+        update=_prepare_for_update,
+        status=_restore_template_generation,
+        check=validate_daemon_set,
+        check_new=_validate_rolling_percentages,
         warn=template_warnings(),
-        check_update=_check_daemon_update,
-        check_status=check_daemon_set_status,
-        columns=columns(
+        check_update=_validate_daemon_set_update,
+        check_status=validate_daemon_set_status,
+        columns=parse_columns(
             "Name",
             "Desired:int",
             "Current:int",
@@ -166,6 +177,6 @@ RULES = (
             "Age",
             *WIDE,
         ),
-        row=_daemon_set_row,
+        row=_build_daemon_set_row,
     ),
 )

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.api.apps.workload import WIDE, check_selected, selector_fixed
-from orchestrator.api.cells import age_of, columns, name_of, template_cells
-from orchestrator.api.core.disabled_fields import OF_WORKLOAD
+from orchestrator.api.apps.workload import WIDE, validate_selector_and_template, validate_selector_unchanged
+from orchestrator.api.cells import build_template_cells, format_object_age, name_of, parse_columns
+from orchestrator.api.core.disabled_fields import WORKLOAD_DISABLED_FIELDS
 from orchestrator.api.core.pod_defaults import default_template
 from orchestrator.api.core.warnings import workload_warnings
 from orchestrator.api.counts import (
-    not_negative,
+    validate_non_negative,
 )
 from orchestrator.api.strategy import setdefault, spec_changed
 from orchestrator.api.workload_rules import WorkloadRules
 from orchestrator.api.workload_status import (
-    check_replica_set_status,
+    validate_replica_set_status,
 )
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
@@ -26,32 +26,32 @@ from orchestrator.apimachinery.field import (
 _SPEC = Path("spec")
 
 
-def default_replica_set(obj: Object) -> None:
+def set_replica_set_defaults(obj: Object) -> None:
     spec = obj.setdefault("spec", {})
     setdefault(spec, "replicas", 1)
     default_template(spec.setdefault("template", {}))
 
 
-def check_replica_set(obj: Object) -> list[FieldError]:
+def validate_replica_set(obj: Object) -> list[FieldError]:
     spec = obj.get("spec") or {}
-    errors = not_negative(spec, _SPEC, "replicas", "minReadySeconds")
-    errors.extend(check_selected(spec, "deployment"))
+    errors = validate_non_negative(spec, _SPEC, "replicas", "minReadySeconds")
+    errors.extend(validate_selector_and_template(spec, "deployment"))
     return errors
 
 
-def _replicas(obj: Object) -> dict[str, str]:
+def _get_selectable_fields(obj: Object) -> dict[str, str]:
     return {"status.replicas": str((obj.get("status") or {}).get("replicas") or 0)}
 
 
-def _replica_set_row(obj: Object, now: float) -> list[Any]:
+def _build_replica_set_row(obj: Object, now: float) -> list[Any]:
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     return [
         name_of(obj),
         spec.get("replicas") or 0,
         status.get("replicas") or 0,
         status.get("readyReplicas") or 0,
-        age_of(obj, now),
-        *template_cells(spec),
+        format_object_age(obj, now),
+        *build_template_cells(spec),
     ]
 
 
@@ -60,16 +60,16 @@ RULES = (
         group="apps",
         kind="ReplicaSet",
         has_status=True,
-        counts=spec_changed,
-        default=default_replica_set,
-        create=OF_WORKLOAD.create,
-        update=OF_WORKLOAD.update,
-        check=check_replica_set,
+        bumps_generation=spec_changed,
+        default=set_replica_set_defaults,
+        create=WORKLOAD_DISABLED_FIELDS.drop_on_create,
+        update=WORKLOAD_DISABLED_FIELDS.drop_on_update,
+        check=validate_replica_set,
         warn=workload_warnings,
-        check_update=selector_fixed,
-        check_status=check_replica_set_status,
-        own_fields=_replicas,
-        columns=columns("Name", "Desired:int", "Current:int", "Ready:int", "Age", *WIDE),
-        row=_replica_set_row,
+        check_update=validate_selector_unchanged,
+        check_status=validate_replica_set_status,
+        own_fields=_get_selectable_fields,
+        columns=parse_columns("Name", "Desired:int", "Current:int", "Ready:int", "Age", *WIDE),
+        row=_build_replica_set_row,
     ),
 )

@@ -5,42 +5,42 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from orchestrator.api.apps.workload import check_template
-from orchestrator.api.cells import age_of, columns, container_cells, name_of
-from orchestrator.api.core.disabled_fields import OF_WORKLOAD
+from orchestrator.api.apps.workload import validate_workload_template
+from orchestrator.api.cells import build_container_cells, format_object_age, name_of, parse_columns
+from orchestrator.api.core.disabled_fields import WORKLOAD_DISABLED_FIELDS
 from orchestrator.api.core.pod_claim_templates import check_claim_template
 from orchestrator.api.core.pod_defaults import default_claim_spec, default_template, default_template_metadata
-from orchestrator.api.core.volume_warnings import claim_fractions
+from orchestrator.api.core.volume_warnings import fractional_storage_warnings
 from orchestrator.api.core.warnings import template_warnings
 from orchestrator.api.counts import (
-    above_hundred,
-    is_unusable,
+    is_invalid_selector,
     is_zero,
-    not_negative,
-    number_or_percent,
-    selector_of_template,
+    validate_at_most_100_percent,
+    validate_int_or_percent,
+    validate_non_negative,
+    validate_template_selector,
 )
 from orchestrator.api.strategy import Rules, setdefault, spec_changed
 from orchestrator.api.workload_rules import WorkloadRules
 from orchestrator.api.workload_status import (
-    check_stateful_set_status,
+    validate_stateful_set_status,
 )
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
     Path,
-    immutable,
     invalid,
     not_supported,
+    validate_immutable,
 )
-from orchestrator.apimachinery.names import dns_label
+from orchestrator.apimachinery.names import check_dns_label
 
 _SPEC = Path("spec")
 _CLAIM_TYPE = {"apiVersion": "v1", "kind": "PersistentVolumeClaim"}
-_STATEFUL_FIXED = ("selector", "volumeClaimTemplates", "serviceName", "podManagementPolicy")
+_IMMUTABLE_FIELDS = ("selector", "volumeClaimTemplates", "serviceName", "podManagementPolicy")
 
 
-def default_stateful_set(obj: Object) -> None:
+def set_stateful_set_defaults(obj: Object) -> None:
     spec = obj.setdefault("spec", {})
     setdefault(spec, "serviceName", "")
     setdefault(spec, "podManagementPolicy", "OrderedReady")
@@ -66,7 +66,7 @@ def default_stateful_set(obj: Object) -> None:
         claim.setdefault("status", {}).setdefault("phase", "Pending")
 
 
-def _as_controlled(spec: Object) -> Object:
+def _build_effective_spec(spec: Object) -> Object:
     """A StatefulSet's ``spec`` with its pod template as the controller uses it: it sets the host name and the
     subdomain itself, and each claim template replaces the volume of its name."""
     template = spec.get("template") or {}
@@ -77,54 +77,56 @@ def _as_controlled(spec: Object) -> Object:
     return {**spec, "template": {**template, "spec": pod}}
 
 
-def _check_claim_templates(obj: Object) -> list[FieldError]:
-    """Only for a new StatefulSet: they are immutable."""
+def _validate_claim_templates(obj: Object) -> list[FieldError]:
+    """Validates the claim templates, only for a new StatefulSet: they are immutable."""
     claims, path = obj["spec"].get("volumeClaimTemplates") or (), _SPEC.child("volumeClaimTemplates")
-    return [each for position, claim in enumerate(claims) for each in check_claim_template(claim, path.index(position))]
+    return [
+        error for position, claim in enumerate(claims) for error in check_claim_template(claim, path.index(position))
+    ]
 
 
-def check_stateful_set(obj: Object) -> list[FieldError]:
+def validate_stateful_set(obj: Object) -> list[FieldError]:
     spec = obj.get("spec") or {}
     errors: list[FieldError] = []
     if spec.get("podManagementPolicy") not in ("OrderedReady", "Parallel"):
         text = "must be 'OrderedReady' or 'Parallel'"
         errors.append(invalid(_SPEC.child("podManagementPolicy"), spec.get("podManagementPolicy"), text))
-    errors.extend(_check_stateful_strategy(spec.get("updateStrategy") or {}, _SPEC.child("updateStrategy")))
+    errors.extend(_validate_update_strategy(spec.get("updateStrategy") or {}, _SPEC.child("updateStrategy")))
     retention = spec.get("persistentVolumeClaimRetentionPolicy") or {}
     for key in ("whenDeleted", "whenScaled"):
         if retention.get(key) not in ("Retain", "Delete"):
             path = _SPEC.child("persistentVolumeClaimRetentionPolicy", key)
             errors.append(not_supported(path, retention.get(key), ("Retain", "Delete")))
-    errors.extend(not_negative(spec, _SPEC, "replicas", "minReadySeconds"))
+    errors.extend(validate_non_negative(spec, _SPEC, "replicas", "minReadySeconds"))
     if (spec.get("ordinals") or {}).get("start", 0) < 0:
-        errors.extend(not_negative(spec["ordinals"], _SPEC.child("ordinals"), "start"))
+        errors.extend(validate_non_negative(spec["ordinals"], _SPEC.child("ordinals"), "start"))
     if name := spec.get("serviceName"):
-        errors.extend(invalid(_SPEC.child("serviceName"), name, text) for text in dns_label(name))
-    errors.extend(selector_of_template(spec, "statefulset", _SPEC, unusable=""))
-    if not is_unusable(spec.get("selector")):
-        errors.extend(check_template(_as_controlled(spec), "StatefulSet"))
+        errors.extend(invalid(_SPEC.child("serviceName"), name, text) for text in check_dns_label(name))
+    errors.extend(validate_template_selector(spec, "statefulset", _SPEC, invalid_message=""))
+    if not is_invalid_selector(spec.get("selector")):
+        errors.extend(validate_workload_template(_build_effective_spec(spec), "StatefulSet"))
     return errors
 
 
-def _check_stateful_strategy(strategy: Object, path: Path) -> list[FieldError]:
-    kind, rolling, place = strategy.get("type"), strategy.get("rollingUpdate"), path.child("rollingUpdate")
+def _validate_update_strategy(strategy: Object, path: Path) -> list[FieldError]:
+    kind, rolling, rolling_path = strategy.get("type"), strategy.get("rollingUpdate"), path.child("rollingUpdate")
     if kind not in ("OnDelete", "RollingUpdate"):
         return [invalid(path, strategy, "must be 'RollingUpdate' or 'OnDelete'")]
     if rolling is None:
         return []
     if kind == "OnDelete":
-        return [invalid(place, rolling, "only allowed for updateStrategy 'RollingUpdate'")]
-    errors = not_negative(rolling, place, "partition")
+        return [invalid(rolling_path, rolling, "only allowed for updateStrategy 'RollingUpdate'")]
+    errors = validate_non_negative(rolling, rolling_path, "partition")
     unavailable = rolling.get("maxUnavailable")
     if unavailable is not None:
-        errors.extend(number_or_percent(unavailable, place.child("maxUnavailable")))
+        errors.extend(validate_int_or_percent(unavailable, rolling_path.child("maxUnavailable")))
         if is_zero(unavailable):
-            errors.append(invalid(place.child("maxUnavailable"), unavailable, "cannot be 0"))
-        errors.extend(above_hundred(unavailable, place.child("maxUnavailable")))
+            errors.append(invalid(rolling_path.child("maxUnavailable"), unavailable, "cannot be 0"))
+        errors.extend(validate_at_most_100_percent(unavailable, rolling_path.child("maxUnavailable")))
     return errors
 
 
-def _current_spec(stored: Object) -> Object:
+def _normalize_stored_spec(stored: Object) -> Object:
     """The spec as it would be stored today. Earlier versions left out an empty ``serviceName``, and kept the type that
     the client gave a claim template."""
     spec: Object = {"serviceName": "", **(stored.get("spec") or {})}
@@ -133,51 +135,60 @@ def _current_spec(stored: Object) -> Object:
     return spec
 
 
-def _stateful_set_changed(new: Object, old: Object) -> bool:
-    return spec_changed(new, old) and _current_spec(new) != _current_spec(old)
+def _has_stateful_set_changed(new: Object, old: Object) -> bool:
+    return spec_changed(new, old) and _normalize_stored_spec(new) != _normalize_stored_spec(old)
 
 
-def _check_stateful_update(new: Object, old: Object) -> list[FieldError]:
-    after, before = _current_spec(new), _current_spec(old)
-    return [each for key in _STATEFUL_FIXED for each in immutable(_SPEC.child(key), after.get(key), before.get(key))]
+def _validate_stateful_set_update(new: Object, old: Object) -> list[FieldError]:
+    after, before = _normalize_stored_spec(new), _normalize_stored_spec(old)
+    return [
+        error
+        for key in _IMMUTABLE_FIELDS
+        for error in validate_immutable(_SPEC.child(key), after.get(key), before.get(key))
+    ]
 
 
-def _stateful_set_row(obj: Object, now: float) -> list[Any]:
+def _build_stateful_set_row(obj: Object, now: float) -> list[Any]:
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     ready = f"{status.get('readyReplicas') or 0}/{spec.get('replicas') or 0}"
-    return [name_of(obj), ready, age_of(obj, now), *container_cells((spec.get("template") or {}).get("spec"))]
+    return [
+        name_of(obj),
+        ready,
+        format_object_age(obj, now),
+        *build_container_cells((spec.get("template") or {}).get("spec")),
+    ]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _StatefulSetRules(WorkloadRules):
     def warnings(self, new: Object, old: Object | None) -> list[str]:
         """Every write repeats the warnings that are not about the pod template."""
-        found, spec = Rules.warnings(self, new, old), new["spec"]
+        warnings, spec = Rules.warnings(self, new, old), new["spec"]
         for position, claim in enumerate(spec.get("volumeClaimTemplates") or ()):
             path = _SPEC.child("volumeClaimTemplates").index(position)
-            found += claim_fractions(claim, path if old is None else path.child("Spec"))
+            warnings += fractional_storage_warnings(claim, path if old is None else path.child("Spec"))
         if (spec.get("revisionHistoryLimit") or 0) < 0:
             text = "a negative value retains all historical revisions; a value >= 0 is recommended"
-            found.append(f"spec.revisionHistoryLimit: {text}")
-        return found
+            warnings.append(f"spec.revisionHistoryLimit: {text}")
+        return warnings
 
 
 RULES = (
     _StatefulSetRules(
         group="apps",
         kind="StatefulSet",
-        name_rule=dns_label,
+        name_rule=check_dns_label,
         has_status=True,
-        counts=_stateful_set_changed,
-        default=default_stateful_set,
-        create=OF_WORKLOAD.create,
-        update=OF_WORKLOAD.update,
-        check=check_stateful_set,
-        check_new=_check_claim_templates,
+        bumps_generation=_has_stateful_set_changed,
+        default=set_stateful_set_defaults,
+        create=WORKLOAD_DISABLED_FIELDS.drop_on_create,
+        update=WORKLOAD_DISABLED_FIELDS.drop_on_update,
+        check=validate_stateful_set,
+        check_new=_validate_claim_templates,
         warn=template_warnings(),
-        check_update=_check_stateful_update,
-        check_status=check_stateful_set_status,
-        columns=columns("Name", "Ready", "Age", "Containers*", "Images*"),
-        row=_stateful_set_row,
+        check_update=_validate_stateful_set_update,
+        check_status=validate_stateful_set_status,
+        columns=parse_columns("Name", "Ready", "Age", "Containers*", "Images*"),
+        row=_build_stateful_set_row,
     ),
 )

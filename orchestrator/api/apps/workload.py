@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from orchestrator.api.core.pod_validation import validate_template
 from orchestrator.api.counts import (
-    is_unusable,
-    selector_of_template,
+    is_invalid_selector,
+    validate_template_selector,
 )
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
     Path,
-    immutable,
+    validate_immutable,
 )
 
 _SPEC = Path("spec")
@@ -19,20 +19,20 @@ WIDE = ("Containers*", "Images*", "Selector*")
 """The columns that ``-o wide`` adds."""
 
 
-def check_template(spec: Object, kind: str = "ReplicaSet") -> list[FieldError]:
+def validate_workload_template(spec: Object, kind: str = "ReplicaSet") -> list[FieldError]:
     return validate_template(spec.get("template") or {}, _SPEC.child("template"), kind)
 
 
-def check_selected(spec: Object, kind: str) -> list[FieldError]:
+def validate_selector_and_template(spec: Object, kind: str) -> list[FieldError]:
     """Validates the selector, and the template unless the selector is unusable."""
-    errors = selector_of_template(spec, kind, _SPEC)
-    return errors if is_unusable(spec.get("selector")) else errors + check_template(spec)
+    errors = validate_template_selector(spec, kind, _SPEC)
+    return errors if is_invalid_selector(spec.get("selector")) else errors + validate_workload_template(spec)
 
 
-def selector_fixed(new: Object, old: Object) -> list[FieldError]:
+def validate_selector_unchanged(new: Object, old: Object) -> list[FieldError]:
     after, before = (new.get("spec") or {}).get("selector"), (old.get("spec") or {}).get("selector")
-    return immutable(_SPEC.child("selector"), after, before)
+    return validate_immutable(_SPEC.child("selector"), after, before)
 
 
-def shown_strategy(strategy: Object) -> Object:
+def format_strategy_for_error(strategy: Object) -> Object:
     return {"Type": strategy.get("type") or "", "RollingUpdate": strategy.get("rollingUpdate")}

@@ -6,8 +6,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from orchestrator.api.cel.charges import BY_ONE, charge_of
-from orchestrator.api.cel.code import Code, Run
+from orchestrator.api.cel.charges import COST_ARGUMENT_INDEX, find_cost_function
+from orchestrator.api.cel.code import CompiledNode, Evaluator
 from orchestrator.api.cel.errors import CostExceeded, EvaluationError
 from orchestrator.api.cel.library.declaring import Overload
 from orchestrator.api.cel.tree import Call
@@ -21,33 +21,33 @@ _SILENT = frozenset({"startsWith", "endsWith", "contains", "matches", "dyn"})
 """Functions whose name is left out of error messages, as the names of operators are."""
 
 
-def called(node: Call, parts: list[Code], types: list[Type]) -> tuple[Run, int]:
+def compile_call(node: Call, parts: list[CompiledNode], types: list[Type]) -> tuple[Evaluator, int]:
     """Returns a function that evaluates the call, and the call's cost if that does not depend on the values."""
-    runs = [each.run for each in parts]
-    certain = len(node.overloads) == 1 and not any(each.kind in ("dyn", "error") for each in types)
-    work = node.overloads[0].work if certain else _chosen(node.function, node.overloads)
+    runs = [part.run for part in parts]
+    certain = len(node.overloads) == 1 and not any(argument_type.kind in ("dyn", "error") for argument_type in types)
+    work = node.overloads[0].work if certain else _make_overload_dispatcher(node.function, node.overloads)
     overload = node.overloads[0].id if len(node.overloads) == 1 else ""
-    charge, cost = charge_of(node.function, overload), 1
-    decisive = BY_ONE.get(overload)
+    charge, cost = find_cost_function(node.function, overload), 1
+    decisive = COST_ARGUMENT_INDEX.get(overload)
     if charge is not None and decisive is not None and parts[decisive].is_constant:
-        fixed = parts[decisive].value
-        cost = charge([fixed, fixed], fixed)
+        fixed_value = parts[decisive].value
+        cost = charge([fixed_value, fixed_value], fixed_value)
         charge = None
     if charge is not None:
 
-        def charged(values: list[Any]) -> Any:
+        def run_and_charge(values: list[Any]) -> Any:
             arguments: list[Any] = []
-            found: Any = "?"
+            result: Any = "?"
             try:
                 arguments = [run(values) for run in runs]
-                found = work(*arguments)
+                result = work(*arguments)
             finally:
-                values[0] += charge(arguments, found) if arguments else 1
+                values[0] += charge(arguments, result) if arguments else 1
             if values[0] > MAX_COST:
                 raise CostExceeded
-            return found
+            return result
 
-        return charged, 0
+        return run_and_charge, 0
     if len(runs) == 1:
         (only,) = runs
         return lambda values: work(only(values)), cost
@@ -57,27 +57,27 @@ def called(node: Call, parts: list[Code], types: list[Type]) -> tuple[Run, int]:
     return lambda values: work(*[run(values) for run in runs]), cost
 
 
-def _chosen(function: str, overloads: tuple[Overload, ...]) -> Callable[..., Any]:
+def _make_overload_dispatcher(function: str, overloads: tuple[Overload, ...]) -> Callable[..., Any]:
     """Returns a function that selects the overload by the runtime types of its arguments, and calls it."""
-    known: dict[tuple[type, ...], Callable[..., Any]] = {}
+    cache: dict[tuple[type, ...], Callable[..., Any]] = {}
 
-    def work(*arguments: Any) -> Any:
+    def dispatch(*arguments: Any) -> Any:
         types = tuple(map(type, arguments))
-        found = known.get(types)
-        if found is None:
-            kinds = [runtime_type(each) for each in arguments]
-            found = next((each.work for each in overloads if _accepts(each, kinds)), None)
-            if found is None:
+        implementation = cache.get(types)
+        if implementation is None:
+            kinds = [runtime_type(argument) for argument in arguments]
+            implementation = next((overload.work for overload in overloads if _accepts_types(overload, kinds)), None)
+            if implementation is None:
                 named = function[0].isalpha() and function not in _SILENT
                 raise EvaluationError(f"no such overload: {function}" if named else "no such overload")
-            known[types] = found
-        return found(*arguments)
+            cache[types] = implementation
+        return implementation(*arguments)
 
-    return work
+    return dispatch
 
 
-def _accepts(overload: Overload, found: list[Type]) -> bool:
+def _accepts_types(overload: Overload, argument_types: list[Type]) -> bool:
     return all(
-        wanted.kind in ("param", "dyn") or (wanted.kind == given.kind and wanted.name == given.name)
-        for wanted, given in zip(overload.parameters, found, strict=True)
+        expected.kind in ("param", "dyn") or (expected.kind == actual.kind and expected.name == actual.name)
+        for expected, actual in zip(overload.parameters, argument_types, strict=True)
     )

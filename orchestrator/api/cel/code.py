@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-Values = list[Any]
+EvaluationFrame = list[Any]
 """The state of one evaluation: the cost so far, then the values of the variables and of the macro variables."""
-Run = Callable[[Values], Any]
+Evaluator = Callable[[EvaluationFrame], Any]
 
 
-class Code(NamedTuple):
+class CompiledNode(NamedTuple):
     """A part of an expression. ``cost`` is charged by whoever calls ``run``; ``run`` charges only what depends on the
     values."""
 
-    run: Run
+    run: Evaluator
     cost: int = 0
     root: int = 0
     """The cost of a path's first operand. It is not charged when the path is a branch of ``?:`` or an index."""
@@ -28,5 +28,5 @@ class Code(NamedTuple):
         return self.run([0])
 
 
-def constant(value: Any) -> Code:
-    return Code(lambda values: value, is_constant=True)
+def compile_constant(value: Any) -> CompiledNode:
+    return CompiledNode(lambda values: value, is_constant=True)

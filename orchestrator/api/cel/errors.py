@@ -4,7 +4,7 @@ from __future__ import annotations
 
 
 class CelError(ValueError):
-    """The expression does not compile. The message names each fault with its place in the expression."""
+    """The expression does not compile. The message names each error with its position in the expression."""
 
 
 class EvaluationError(Exception):
@@ -15,16 +15,16 @@ class CostExceeded(Exception):
     """The evaluation reached the cost limit of one expression. Unlike other errors, ``||`` never suppresses it."""
 
 
-FAILURES = (EvaluationError, TypeError, AttributeError, OverflowError)
+EVALUATION_ERRORS = (EvaluationError, TypeError, AttributeError, OverflowError)
 """What evaluation raises. The errors of Python mean that a value has a type for which the operation does not exist."""
 
 
-def no_overload() -> EvaluationError:
+def build_no_overload_error() -> EvaluationError:
     return EvaluationError("no such overload")
 
 
-def described(error: Exception) -> str:
-    """Kubernetes' error message for an exception in ``FAILURES``."""
+def describe_evaluation_error(error: Exception) -> str:
+    """Kubernetes' error message for an exception in ``EVALUATION_ERRORS``."""
     if isinstance(error, EvaluationError):
         return str(error)
     return "integer overflow" if isinstance(error, OverflowError) else "no such overload"

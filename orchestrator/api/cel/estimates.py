@@ -8,21 +8,31 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from orchestrator.api.cel.estimated_calls import Argument, call_estimate
+from orchestrator.api.cel.estimated_calls import ArgumentEstimate, estimate_call
 from orchestrator.api.cel.macros import RESULT
-from orchestrator.api.cel.ranges import ANY, MOST, NONE, ONE, Range, plus, times, united
-from orchestrator.api.cel.schemas import Declared
-from orchestrator.api.cel.tree import Call, Fold, Listing, Literal, Mapping, Name, Node, Select, Structure
-from orchestrator.api.cel.types import SCALARS, unwrapped
-from orchestrator.api.cel.values import size
+from orchestrator.api.cel.ranges import ANY, MAX_UINT64, NONE, ONE, Range, add_ranges, multiply_ranges, unite_ranges
+from orchestrator.api.cel.schemas import DeclaredType
+from orchestrator.api.cel.tree import (
+    Call,
+    Comprehension,
+    ListLiteral,
+    Literal,
+    MapLiteral,
+    Name,
+    Node,
+    Select,
+    StructLiteral,
+)
+from orchestrator.api.cel.types import SCALARS, unwrap_optional_type
+from orchestrator.api.cel.values import measure_size
 
 LIST_COST, MAP_COST, OBJECT_COST = (10, 10), (30, 30), (40, 40)
 
-Place = tuple[str, ...]
+ValuePath = tuple[str, ...]
 """The path of a value: a variable's name, followed by fields, ``@items``, ``@keys`` or ``@values``."""
 
 
-class Entries(NamedTuple):
+class EntrySizes(NamedTuple):
     """The sizes of what a list or a map contains."""
 
     kind: str
@@ -30,224 +40,232 @@ class Entries(NamedTuple):
     value: Range
 
 
-class Local(NamedTuple):
+class LocalVariable(NamedTuple):
     """The path and the size bounds of the value that a macro's variable holds."""
 
-    place: Place
+    place: ValuePath
     size: Range | None
-    entries: Entries | None = None
+    entries: EntrySizes | None = None
 
 
-class Estimator:
+class CostEstimator:
     """Estimates the cost of one checked expression. ``declared`` is the type of ``self`` and of ``oldSelf``."""
 
-    def __init__(self, declared: Declared) -> None:
+    def __init__(self, declared: DeclaredType) -> None:
         self._declared = declared
         self._costs: dict[int, Range] = {}
-        self._places: dict[int, Place] = {}
+        self._paths: dict[int, ValuePath] = {}
         self._sizes: dict[int, Range] = {}
-        self._entries: dict[int, Entries] = {}
-        self._locals: dict[str, list[Local]] = {}
+        self._entries: dict[int, EntrySizes] = {}
+        self._locals: dict[str, list[LocalVariable]] = {}
 
-    def cost(self, node: Node) -> Range:
-        found = self._costs.get(id(node))
-        if found is None:
-            found = self._costs[id(node)] = self._cost(node)
-        return found
+    def estimate(self, node: Node) -> Range:
+        cached = self._costs.get(id(node))
+        if cached is None:
+            cached = self._costs[id(node)] = self._estimate_uncached(node)
+        return cached
 
-    def _cost(self, node: Node) -> Range:
+    def _estimate_uncached(self, node: Node) -> Range:
         match node:
             case Literal():
                 return NONE
             case Name():
-                return self._name(node, node.name)
+                return self._estimate_name(node, node.name)
             case Select():
-                return self._select(node)
+                return self._estimate_select(node)
             case Call():
-                return self._call(node)
-            case Listing():
-                return self._listing(node)
-            case Mapping():
-                return self._mapping(node)
-            case Structure():
-                return plus(OBJECT_COST, *(self.cost(each.value) for each in node.fields))
-            case Fold():
-                return self._bind(node) if node.macro == "bind" else self._fold(node)
+                return self._estimate_call(node)
+            case ListLiteral():
+                return self._estimate_list_literal(node)
+            case MapLiteral():
+                return self._estimate_map_literal(node)
+            case StructLiteral():
+                return add_ranges(OBJECT_COST, *(self.estimate(field.value) for field in node.fields))
+            case Comprehension():
+                return self._estimate_bind(node) if node.macro == "bind" else self._estimate_comprehension(node)
 
-    def _name(self, node: Node, name: str) -> Range:
-        found = self._local(name)
-        self._places[id(node)] = found.place if found else (name,)
+    def _estimate_name(self, node: Node, name: str) -> Range:
+        local = self._find_local(name)
+        self._paths[id(node)] = local.place if local else (name,)
         return ONE
 
-    def _select(self, node: Select) -> Range:
+    def _estimate_select(self, node: Select) -> Range:
         if node.variable:
-            return self._name(node, node.variable)
-        cost = self.cost(node.operand)
+            return self._estimate_name(node, node.variable)
+        cost = self.estimate(node.operand)
         if node.tests:
             return cost
-        self._places[id(node)] = (*self._place(node.operand), node.field)
-        return plus(cost, ONE) if node.operand.type.kind in ("map", "object", "param") else cost
+        self._paths[id(node)] = (*self._find_value_path(node.operand), node.field)
+        return add_ranges(cost, ONE) if node.operand.type.kind in ("map", "object", "param") else cost
 
-    def _call(self, node: Call) -> Range:
+    def _estimate_call(self, node: Call) -> Range:
         if node.function == "dyn":
-            cost = self.cost(node.arguments[0])
-            self._copy(node, node.arguments[0])
-            return plus(cost, ONE)
-        costs = [self.cost(each) for each in node.arguments]
+            cost = self.estimate(node.arguments[0])
+            self._copy_sizes(node, node.arguments[0])
+            return add_ranges(cost, ONE)
+        costs = [self.estimate(argument) for argument in node.arguments]
         if node.function in ("_&&_", "_||_"):
-            return costs[0][0], plus(*costs)[1]
-        arguments = [self._argument(each) for each in node.arguments]
+            return costs[0][0], add_ranges(*costs)[1]
+        arguments = [self._describe_argument(argument) for argument in node.arguments]
         total = NONE
         target = None
         if node.target is not None:
-            total = self.cost(node.target)
-            target = self._argument(node.target)
-        found: Range = (MOST, 0)
+            total = self.estimate(node.target)
+            target = self._describe_argument(node.target)
+        call_cost: Range = (MAX_UINT64, 0)
         result: Range | None = None
-        for id_ in [each.id for each in node.overloads] or ["select_optional_field"]:
-            if id_ == "conditional":
-                made: Range | None = united(self._size_or_any(node.arguments[1]), self._size_or_any(node.arguments[2]))
-                self._unite_entries(node, node.arguments[1], node.arguments[2])
-                cost = plus(costs[0], united(costs[1], costs[2]))
+        for overload_id in [overload.id for overload in node.overloads] or ["select_optional_field"]:
+            if overload_id == "conditional":
+                result_size: Range | None = unite_ranges(
+                    self._find_size_or_unbounded(node.arguments[1]), self._find_size_or_unbounded(node.arguments[2])
+                )
+                self._merge_entry_sizes(node, node.arguments[1], node.arguments[2])
+                cost = add_ranges(costs[0], unite_ranges(costs[1], costs[2]))
             else:
-                cost, made = call_estimate(node.function, id_, target, arguments)
-                cost = plus(cost, *costs)
-            if id_ in ("add_string", "add_bytes", "add_list"):
-                self._unite_entries(node, node.arguments[0], node.arguments[1])
-            found = united(found, cost)
-            if made is not None:
-                result = made if result is None else united(result, made)
-            result = self._indexed(node, id_, result)
+                cost, result_size = estimate_call(node.function, overload_id, target, arguments)
+                cost = add_ranges(cost, *costs)
+            if overload_id in ("add_string", "add_bytes", "add_list"):
+                self._merge_entry_sizes(node, node.arguments[0], node.arguments[1])
+            call_cost = unite_ranges(call_cost, cost)
+            if result_size is not None:
+                result = result_size if result is None else unite_ranges(result, result_size)
+            result = self._find_result_size(node, overload_id, result)
         if result is not None:
             self._sizes[id(node)] = result
-        return plus(total, found)
+        return add_ranges(total, call_cost)
 
-    def _indexed(self, node: Call, overload: str, result: Range | None) -> Range | None:
+    def _find_result_size(self, node: Call, overload: str, result: Range | None) -> Range | None:
         """The size of the call's result. For indexing a list or a map, this is the size of the items, if known."""
         if overload in ("index_list", "index_map"):
-            entries = self._entries_of(node.arguments[0])
+            entries = self._find_entry_sizes(node.arguments[0])
             result = entries.value if entries else None
-            below = "@items" if overload == "index_list" else "@values"
-            self._places[id(node)] = (*self._place(node.arguments[0]), below)
-        return self._size(node) if result is None else result
+            segment = "@items" if overload == "index_list" else "@values"
+            self._paths[id(node)] = (*self._find_value_path(node.arguments[0]), segment)
+        return self._find_size(node) if result is None else result
 
-    def _unite_entries(self, node: Node, one: Node, other: Node) -> None:
-        left, right = self._entries_of(one), self._entries_of(other)
+    def _merge_entry_sizes(self, node: Node, first: Node, second: Node) -> None:
+        left, right = self._find_entry_sizes(first), self._find_entry_sizes(second)
         if left and right:
-            self._entries[id(node)] = Entries(left.kind, united(left.key, right.key), united(left.value, right.value))
+            self._entries[id(node)] = EntrySizes(
+                left.kind, unite_ranges(left.key, right.key), unite_ranges(left.value, right.value)
+            )
 
-    def _listing(self, node: Listing) -> Range:
-        total, item = NONE, (MOST if node.items else 0, 0)
-        for each in node.items:
-            total = plus(total, self.cost(each))
-            item = united(item, self._size_or_any(each))
-        self._entries[id(node)] = Entries("list", ONE, item)
-        return plus(total, LIST_COST)
+    def _estimate_list_literal(self, node: ListLiteral) -> Range:
+        total, item = NONE, (MAX_UINT64 if node.items else 0, 0)
+        for element in node.items:
+            total = add_ranges(total, self.estimate(element))
+            item = unite_ranges(item, self._find_size_or_unbounded(element))
+        self._entries[id(node)] = EntrySizes("list", ONE, item)
+        return add_ranges(total, LIST_COST)
 
-    def _mapping(self, node: Mapping) -> Range:
-        total, start = NONE, MOST if node.entries else 0
+    def _estimate_map_literal(self, node: MapLiteral) -> Range:
+        total, start = NONE, MAX_UINT64 if node.entries else 0
         key: Range = (start, 0)
         value: Range = (start, 0)
-        for each in node.entries:
-            total = plus(total, self.cost(each.key), self.cost(each.value))
-            key = united(key, self._size_or_any(each.key))
-            value = united(value, self._size_or_any(each.value))
-        self._entries[id(node)] = Entries("map", key, value)
-        return plus(total, MAP_COST)
+        for entry in node.entries:
+            total = add_ranges(total, self.estimate(entry.key), self.estimate(entry.value))
+            key = unite_ranges(key, self._find_size_or_unbounded(entry.key))
+            value = unite_ranges(value, self._find_size_or_unbounded(entry.value))
+        self._entries[id(node)] = EntrySizes("map", key, value)
+        return add_ranges(total, MAP_COST)
 
-    def _fold(self, node: Fold) -> Range:
-        total = plus(self.cost(node.range), self.cost(node.start))
-        start = Local(self._place(node.start), self._size(node.start), self._entries_of(node.start))
-        self._push(node.accumulator, start)
-        for name, local in self._variables(node).items():
-            self._push(name, local)
-        each = plus(self.cost(node.step), self.cost(node.condition))
-        for name in self._variables(node):
+    def _estimate_comprehension(self, node: Comprehension) -> Range:
+        total = add_ranges(self.estimate(node.range), self.estimate(node.start))
+        start = LocalVariable(
+            self._find_value_path(node.start), self._find_size(node.start), self._find_entry_sizes(node.start)
+        )
+        self._push_local(node.accumulator, start)
+        for name, local in self._describe_loop_variables(node).items():
+            self._push_local(name, local)
+        iteration_cost = add_ranges(self.estimate(node.step), self.estimate(node.condition))
+        for name in self._describe_loop_variables(node):
             self._locals[name].pop()
-        total = plus(total, self.cost(node.result))
+        total = add_ranges(total, self.estimate(node.result))
         self._locals[node.accumulator].pop()
-        count = self._size_or_any(node.range)
+        count = self._find_size_or_unbounded(node.range)
         if isinstance(node.start, Literal):
             self._sizes[id(node)] = ONE
         else:
             self._sizes[id(node)] = count
-            entries = self._entries_of(node.step)
+            entries = self._find_entry_sizes(node.step)
             if entries:
                 self._entries[id(node)] = entries
-        return plus(total, times(count, each))
+        return add_ranges(total, multiply_ranges(count, iteration_cost))
 
-    def _variables(self, node: Fold) -> dict[str, Local]:
+    def _describe_loop_variables(self, node: Comprehension) -> dict[str, LocalVariable]:
         """The path and size bounds of each loop variable of a macro, by the variable's name."""
-        entries, place = self._entries_of(node.range), self._place(node.range)
+        entries, path = self._find_entry_sizes(node.range), self._find_value_path(node.range)
         is_list = (entries.kind if entries else node.range.type.kind) == "list"
-        key = Local((*place, "@indices" if is_list else "@keys"), entries.key if entries else None)
-        value = Local((*place, "@items" if is_list else "@values"), entries.value if entries else None)
+        key = LocalVariable((*path, "@indices" if is_list else "@keys"), entries.key if entries else None)
+        value = LocalVariable((*path, "@items" if is_list else "@values"), entries.value if entries else None)
         if node.second:
             return {node.variable: key, node.second: value}
         return {node.variable: value if is_list else key}
 
-    def _bind(self, node: Fold) -> Range:
-        total = plus(self.cost(node.range), self.cost(node.start))
-        start = Local(self._place(node.start), self._size(node.start), self._entries_of(node.start))
-        self._push(node.accumulator, start)
-        total = plus(total, self.cost(node.result))
-        self._copy(node, node.result)
+    def _estimate_bind(self, node: Comprehension) -> Range:
+        total = add_ranges(self.estimate(node.range), self.estimate(node.start))
+        start = LocalVariable(
+            self._find_value_path(node.start), self._find_size(node.start), self._find_entry_sizes(node.start)
+        )
+        self._push_local(node.accumulator, start)
+        total = add_ranges(total, self.estimate(node.result))
+        self._copy_sizes(node, node.result)
         self._locals[node.accumulator].pop()
         return total
 
-    def _push(self, name: str, local: Local) -> None:
+    def _push_local(self, name: str, local: LocalVariable) -> None:
         self._locals.setdefault(name, []).append(local)
 
-    def _local(self, name: str) -> Local | None:
-        found = self._locals.get(name)
-        return found[-1] if found else None
+    def _find_local(self, name: str) -> LocalVariable | None:
+        stack = self._locals.get(name)
+        return stack[-1] if stack else None
 
-    def _place(self, node: Node) -> Place:
-        found = self._local(node.name) if isinstance(node, Name) else None
-        return found.place if found else self._places.get(id(node), ())
+    def _find_value_path(self, node: Node) -> ValuePath:
+        local = self._find_local(node.name) if isinstance(node, Name) else None
+        return local.place if local else self._paths.get(id(node), ())
 
-    def _copy(self, node: Node, source: Node) -> None:
-        found, entries = self._size(source), self._entries_of(source)
-        if found is not None:
-            self._sizes[id(node)] = found
+    def _copy_sizes(self, node: Node, source: Node) -> None:
+        source_size, entries = self._find_size(source), self._find_entry_sizes(source)
+        if source_size is not None:
+            self._sizes[id(node)] = source_size
         if entries is not None:
             self._entries[id(node)] = entries
 
-    def _entries_of(self, node: Node) -> Entries | None:
-        found = self._entries.get(id(node))
-        if found is None and isinstance(node, Name):
-            local = self._local(node.name)
+    def _find_entry_sizes(self, node: Node) -> EntrySizes | None:
+        entries = self._entries.get(id(node))
+        if entries is None and isinstance(node, Name):
+            local = self._find_local(node.name)
             return local.entries if local else None
-        return found
+        return entries
 
-    def _size_or_any(self, node: Node) -> Range:
-        return self._size(node) or ANY
+    def _find_size_or_unbounded(self, node: Node) -> Range:
+        return self._find_size(node) or ANY
 
-    def _size(self, node: Node) -> Range | None:
-        found = self._sizes.get(id(node))
-        if found is not None:
-            return found
+    def _find_size(self, node: Node) -> Range | None:
+        cached = self._sizes.get(id(node))
+        if cached is not None:
+            return cached
         if isinstance(node, Literal):
-            return size(node.value), size(node.value)
-        if isinstance(node, Listing):
+            return measure_size(node.value), measure_size(node.value)
+        if isinstance(node, ListLiteral):
             return len(node.items), len(node.items)
-        if isinstance(node, Mapping):
+        if isinstance(node, MapLiteral):
             return len(node.entries), len(node.entries)
-        declared = self._declared.at(self._place(node))
+        declared = self._declared.find_at_path(self._find_value_path(node))
         if declared is not None:
             self._sizes[id(node)] = 0, declared.most
             return 0, declared.most
-        if unwrapped(node.type).kind in SCALARS:
+        if unwrap_optional_type(node.type).kind in SCALARS:
             return ONE
-        local = self._local(node.name) if isinstance(node, Name) else None
+        local = self._find_local(node.name) if isinstance(node, Name) else None
         return local.size if local else None
 
-    def _argument(self, node: Node) -> Argument:
+    def _describe_argument(self, node: Node) -> ArgumentEstimate:
         item = node.type.parameters[0] if node.type.parameters else None
         item_size = None
         if item is not None:
-            place = self._place(node)
-            declared = self._declared.at((*place, "@items")) if place and place[0] != RESULT else None
+            path = self._find_value_path(node)
+            declared = self._declared.find_at_path((*path, "@items")) if path and path[0] != RESULT else None
             item_size = (0, declared.most) if declared else ANY
         value = node.value if isinstance(node, Literal) else None
-        return Argument(self._size_or_any(node), node.type, item, item_size, value)
+        return ArgumentEstimate(self._find_size_or_unbounded(node), node.type, item, item_size, value)

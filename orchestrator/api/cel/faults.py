@@ -4,32 +4,35 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-MAX_SHOWN = 100
-NOWHERE = -1
+MAX_REPORTED = 100
+NO_POSITION = -1
 """The position of errors that concern the whole expression."""
 
 
-class Fault(NamedTuple):
+class Diagnostic(NamedTuple):
     at: int
     message: str
 
 
-def shown(text: str, faults: list[Fault]) -> str:
-    """Each fault with its line of the expression, and a mark below the place."""
-    lines = [_shown(text, fault) for fault in sorted(faults, key=lambda fault: fault.at)[:MAX_SHOWN]]
-    if len(faults) > MAX_SHOWN:
-        lines.append(f"{len(faults) - MAX_SHOWN} more errors were truncated")
+def format_diagnostics(text: str, diagnostics: list[Diagnostic]) -> str:
+    """Formats each error with its line of the expression, and a caret below its position."""
+    lines = [
+        _format_diagnostic(text, diagnostic)
+        for diagnostic in sorted(diagnostics, key=lambda diagnostic: diagnostic.at)[:MAX_REPORTED]
+    ]
+    if len(diagnostics) > MAX_REPORTED:
+        lines.append(f"{len(diagnostics) - MAX_REPORTED} more errors were truncated")
     return "\n".join(lines)
 
 
-def _shown(text: str, fault: Fault) -> str:
-    if fault.at == NOWHERE:
-        return f"ERROR: <input>:-1:0: {fault.message}"
-    before = text[: fault.at]
+def _format_diagnostic(text: str, diagnostic: Diagnostic) -> str:
+    if diagnostic.at == NO_POSITION:
+        return f"ERROR: <input>:-1:0: {diagnostic.message}"
+    before = text[: diagnostic.at]
     start = before.rfind("\n") + 1
     line = text[start:].partition("\n")[0].replace("\t", " ")
-    column = fault.at - start
-    mark = "".join("．" if ord(each) > 127 else "." for each in line[:column])
-    sign = "＾" if line[column : column + 1] > "\x7f" else "^"
-    place = f"{before.count(chr(10)) + 1}:{column + 1}"
-    return f"ERROR: <input>:{place}: {fault.message}\n | {line}\n | {mark}{sign}"
+    column = diagnostic.at - start
+    padding = "".join("．" if ord(character) > 127 else "." for character in line[:column])
+    caret = "＾" if line[column : column + 1] > "\x7f" else "^"
+    location = f"{before.count(chr(10)) + 1}:{column + 1}"
+    return f"ERROR: <input>:{location}: {diagnostic.message}\n | {line}\n | {padding}{caret}"

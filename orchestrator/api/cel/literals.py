@@ -5,21 +5,21 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 
 from orchestrator.api.cel.errors import EvaluationError
-from orchestrator.api.cel.faults import Fault
-from orchestrator.api.cel.library.formatting import ACCEPTED, clauses, refusal
-from orchestrator.api.cel.library.patterns import compiled
+from orchestrator.api.cel.faults import Diagnostic
+from orchestrator.api.cel.library.formatting import ACCEPTED, describe_clause_mismatch, parse_clauses
+from orchestrator.api.cel.library.patterns import compile_regex
 from orchestrator.api.cel.library.times import parse_duration, parse_timestamp
-from orchestrator.api.cel.tree import Call, Listing, Literal, Mapping, Node
-from orchestrator.api.cel.types import Type, unwrapped
+from orchestrator.api.cel.tree import Call, ListLiteral, Literal, MapLiteral, Node
+from orchestrator.api.cel.types import Type, unwrap_optional_type
 
 _PARSERS: dict[str, Callable[[str], object]] = {
     "duration": parse_duration,
     "timestamp": parse_timestamp,
-    "matches": compiled,
+    "matches": compile_regex,
 }
 
 
-def call_faults(call: Call) -> Iterator[Fault]:
+def check_constant_arguments(call: Call) -> Iterator[Diagnostic]:
     """Yields the errors in a call's constant arguments, such as a literal that the function cannot parse."""
     parse = _PARSERS.get(call.function)
     first = call.arguments[0] if call.arguments else None
@@ -27,45 +27,48 @@ def call_faults(call: Call) -> Iterator[Fault]:
         try:
             parse(first.value) if isinstance(first.value, str) else call.overloads[0].work(first.value)
         except (ValueError, EvaluationError):
-            yield Fault(first.at, f"invalid {call.function} argument")
-    elif call.function == "format" and isinstance(call.target, Literal) and isinstance(first, Listing):
-        yield from _format_faults(call, call.target, first)
+            yield Diagnostic(first.at, f"invalid {call.function} argument")
+    elif call.function == "format" and isinstance(call.target, Literal) and isinstance(first, ListLiteral):
+        yield from _check_format_arguments(call, call.target, first)
 
 
-def _format_faults(call: Call, text: Literal, values: Listing) -> Iterator[Fault]:
+def _check_format_arguments(call: Call, text: Literal, values: ListLiteral) -> Iterator[Diagnostic]:
     try:
-        found = clauses(text.value)
+        format_clauses = parse_clauses(text.value)
     except EvaluationError as error:
-        yield Fault(call.at, str(error))
+        yield Diagnostic(call.at, str(error))
         return
-    if len(found) > len(values.items):
-        yield Fault(call.at, f"index {len(values.items)} out of range")
+    if len(format_clauses) > len(values.items):
+        yield Diagnostic(call.at, f"index {len(values.items)} out of range")
         return
-    for (_, letter), value in zip(found, values.items, strict=False):
-        if value.type.kind != "dyn" and value.type.kind not in ACCEPTED[letter]:
-            yield Fault(value.at, refusal(letter, value.type))
+    for (_, conversion), value in zip(format_clauses, values.items, strict=False):
+        if value.type.kind != "dyn" and value.type.kind not in ACCEPTED[conversion]:
+            yield Diagnostic(value.at, describe_clause_mismatch(conversion, value.type))
             return
-    if len(found) < len(values.items):
-        counts = f"(expected {len(found)}, got {len(values.items)})"
-        yield Fault(call.at, f"too many arguments supplied to string.format {counts}")
+    if len(format_clauses) < len(values.items):
+        counts = f"(expected {len(format_clauses)}, got {len(values.items)})"
+        yield Diagnostic(call.at, f"too many arguments supplied to string.format {counts}")
 
 
-def mixture_faults(literal: Listing | Mapping) -> Iterator[Fault]:
+def check_homogeneous_literal(literal: ListLiteral | MapLiteral) -> Iterator[Diagnostic]:
     """Yields errors for the items of a list or map literal whose type differs from that of the first item."""
-    if isinstance(literal, Listing):
+    if isinstance(literal, ListLiteral):
         types = [
-            unwrapped(each.type) if place in literal.optional else each.type for place, each in enumerate(literal.items)
+            unwrap_optional_type(element.type) if index in literal.optional else element.type
+            for index, element in enumerate(literal.items)
         ]
-        yield from _mixed(literal.items, types, once=True)
+        yield from _check_same_type(literal.items, types, once=True)
         return
-    yield from _mixed([each.key for each in literal.entries], [each.key.type for each in literal.entries])
-    values = [unwrapped(each.value.type) if each.optional else each.value.type for each in literal.entries]
-    yield from _mixed([each.value for each in literal.entries], values)
+    yield from _check_same_type([entry.key for entry in literal.entries], [entry.key.type for entry in literal.entries])
+    values = [
+        unwrap_optional_type(entry.value.type) if entry.optional else entry.value.type for entry in literal.entries
+    ]
+    yield from _check_same_type([entry.value for entry in literal.entries], values)
 
 
-def _mixed(nodes: list[Node], types: list[Type], *, once: bool = False) -> Iterator[Fault]:
+def _check_same_type(nodes: list[Node], types: list[Type], *, once: bool = False) -> Iterator[Diagnostic]:
     for node, type in zip(nodes, types, strict=True):
         if type != types[0]:
-            yield Fault(node.at, f"expected type '{types[0]}' but found '{type}'")
+            yield Diagnostic(node.at, f"expected type '{types[0]}' but found '{type}'")
             if once:
                 return

@@ -9,11 +9,22 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from orchestrator.api.cel.errors import CelError
-from orchestrator.api.cel.faults import NOWHERE, Fault, shown
-from orchestrator.api.cel.macros import MACROS, MacroError, bind_macro
+from orchestrator.api.cel.faults import NO_POSITION, Diagnostic, format_diagnostics
+from orchestrator.api.cel.macros import MACROS, MacroError, expand_bind
 from orchestrator.api.cel.names import RESERVED
-from orchestrator.api.cel.tokens import Token, read, tokens
-from orchestrator.api.cel.tree import Call, Entry, Field, Listing, Literal, Mapping, Name, Node, Select, Structure
+from orchestrator.api.cel.tokens import Token, parse_literal, tokenize
+from orchestrator.api.cel.tree import (
+    Call,
+    ListLiteral,
+    Literal,
+    MapEntry,
+    MapLiteral,
+    Name,
+    Node,
+    Select,
+    StructField,
+    StructLiteral,
+)
 
 T = TypeVar("T")
 
@@ -39,11 +50,13 @@ def parse(text: str, *, binds: bool = False) -> Node:
     """Parses an expression to a syntax tree. ``binds`` enables the macro ``cel.bind``. Raises CelError."""
     if len(text) > MAX_CHARACTERS:
         size = f"size: {len(text)}, limit {MAX_CHARACTERS}"
-        raise CelError(shown(text, [Fault(NOWHERE, f"expression code point size exceeds limit: {size}")]))
-    return _Parser(text, binds).whole()
+        raise CelError(
+            format_diagnostics(text, [Diagnostic(NO_POSITION, f"expression code point size exceeds limit: {size}")])
+        )
+    return _Parser(text, binds).parse_all()
 
 
-class _SyntaxFault(Exception):
+class _ParseAborted(Exception):
     """Aborts parsing, because the rest of the expression cannot be parsed."""
 
 
@@ -51,253 +64,255 @@ class _Parser:
     def __init__(self, text: str, binds: bool) -> None:
         self._text = text
         self._binds = binds
-        self._tokens, wrong = tokens(text)
-        self._place = 0
+        self._tokens, invalid_spans = tokenize(text)
+        self._position = 0
         self._depth = 0
-        self._faults = [Fault(at, f"Syntax error: token recognition error at: '{piece}'") for at, piece in wrong]
+        self._errors = [
+            Diagnostic(at, f"Syntax error: token recognition error at: '{fragment}'") for at, fragment in invalid_spans
+        ]
 
-    def whole(self) -> Node:
+    def parse_all(self) -> Node:
         node = None
         try:
-            node = self._expression()
-            self._end()
-        except _SyntaxFault:
+            node = self._parse_expression()
+            self._expect_end()
+        except _ParseAborted:
             pass
-        if self._faults or node is None:
-            raise CelError(shown(self._text, self._faults))
+        if self._errors or node is None:
+            raise CelError(format_diagnostics(self._text, self._errors))
         return node
 
-    def _end(self) -> None:
-        token = self._tokens[self._place]
+    def _expect_end(self) -> None:
+        token = self._tokens[self._position]
         if token.kind:
-            what = "mismatched" if self._tokens[self._place + 1].kind else "extraneous"
-            raise self._wrong(token, f"{what} input '{token.text}' expecting <EOF>")
+            adjective = "mismatched" if self._tokens[self._position + 1].kind else "extraneous"
+            raise self._report_syntax_error(token, f"{adjective} input '{token.text}' expecting <EOF>")
 
-    def _wrong(self, token: Token, message: str) -> _SyntaxFault:
-        self._faults.append(Fault(token.at, f"Syntax error: {message}"))
-        return _SyntaxFault()
+    def _report_syntax_error(self, token: Token, message: str) -> _ParseAborted:
+        self._errors.append(Diagnostic(token.at, f"Syntax error: {message}"))
+        return _ParseAborted()
 
-    def _take(self, kind: str) -> Token:
+    def _expect_token(self, kind: str) -> Token:
         """The next token, which has to be of this kind."""
-        token = self._tokens[self._place]
+        token = self._tokens[self._position]
         if token.kind != kind:
             missing = kind != ":" or token.kind in _OPERANDS
-            what = (
+            message = (
                 f"missing '{kind}' at '{token.text}'" if missing else f"mismatched input '{token.text}' expecting ':'"
             )
-            raise self._wrong(token, what)
-        self._place += 1
+            raise self._report_syntax_error(token, message)
+        self._position += 1
         return token
 
-    def _next(self, kind: str) -> bool:
+    def _accept_token(self, kind: str) -> bool:
         """Skip the next token if it is of this kind."""
-        if self._tokens[self._place].kind == kind:
-            self._place += 1
+        if self._tokens[self._position].kind == kind:
+            self._position += 1
             return True
         return False
 
-    def _expression(self) -> Node:
+    def _parse_expression(self) -> Node:
         self._depth += 1
         if self._depth > MAX_DEPTH:
-            self._faults = [Fault(NOWHERE, f"expression recursion limit exceeded: {MAX_DEPTH}")]
-            raise _SyntaxFault
-        node = self._either()
-        token = self._tokens[self._place]
+            self._errors = [Diagnostic(NO_POSITION, f"expression recursion limit exceeded: {MAX_DEPTH}")]
+            raise _ParseAborted
+        node = self._parse_logical_or()
+        token = self._tokens[self._position]
         if token.kind == "?":
-            self._place += 1
-            yes = self._either()
-            self._take(":")
-            node = Call(token.at, "_?_:_", None, [node, yes, self._expression()])
+            self._position += 1
+            then_branch = self._parse_logical_or()
+            self._expect_token(":")
+            node = Call(token.at, "_?_:_", None, [node, then_branch, self._parse_expression()])
         self._depth -= 1
         return node
 
-    def _either(self) -> Node:
+    def _parse_logical_or(self) -> Node:
         """Parses a chain of ``||`` operators, each of whose operands is a chain of ``&&`` operators."""
-        either: list[Node] = []
-        sign = -1
+        alternatives: list[Node] = []
+        operator_at = -1
         while True:
-            both = [self._binary(1)]
-            token = self._tokens[self._place]
-            while self._next("&&"):
-                both.append(self._binary(1))
-            either.append(both[0] if len(both) == 1 else Call(token.at, "_&&_", None, both))
-            token = self._tokens[self._place]
-            if not self._next("||"):
-                return either[0] if len(either) == 1 else Call(sign, "_||_", None, either)
-            sign = token.at if sign < 0 else sign
+            conjuncts = [self._parse_binary(1)]
+            token = self._tokens[self._position]
+            while self._accept_token("&&"):
+                conjuncts.append(self._parse_binary(1))
+            alternatives.append(conjuncts[0] if len(conjuncts) == 1 else Call(token.at, "_&&_", None, conjuncts))
+            token = self._tokens[self._position]
+            if not self._accept_token("||"):
+                return alternatives[0] if len(alternatives) == 1 else Call(operator_at, "_||_", None, alternatives)
+            operator_at = token.at if operator_at < 0 else operator_at
 
-    def _binary(self, level: int) -> Node:
-        node, count = self._unary(), 0
+    def _parse_binary(self, level: int) -> Node:
+        node, count = self._parse_unary(), 0
         while True:
-            token = self._tokens[self._place]
-            found = _LEVELS.get(token.kind, 0)
-            if found < level:
+            token = self._tokens[self._position]
+            precedence = _LEVELS.get(token.kind, 0)
+            if precedence < level:
                 return node
             count += 1
             if count > MAX_DEPTH:
-                self._faults = [Fault(NOWHERE, "max recursion depth exceeded")]
-                raise _SyntaxFault
-            self._place += 1
-            right = self._binary(found + 1)
+                self._errors = [Diagnostic(NO_POSITION, "max recursion depth exceeded")]
+                raise _ParseAborted
+            self._position += 1
+            right = self._parse_binary(precedence + 1)
             node = Call(token.at, "@in" if token.kind == "in" else f"_{token.kind}_", None, [node, right])
 
-    def _unary(self) -> Node:
-        first = self._tokens[self._place]
+    def _parse_unary(self) -> Node:
+        first = self._tokens[self._position]
         if first.kind not in ("!", "-"):
-            return self._member()
-        if first.kind == "-" and self._tokens[self._place + 1].kind in ("int", "double"):
-            return self._member()
-        start = self._place
-        while self._next(first.kind):
+            return self._parse_member()
+        if first.kind == "-" and self._tokens[self._position + 1].kind in ("int", "double"):
+            return self._parse_member()
+        start = self._position
+        while self._accept_token(first.kind):
             pass
-        even = (self._place - start) % 2 == 0
-        node = self._member()
+        even = (self._position - start) % 2 == 0
+        node = self._parse_member()
         return node if even else Call(first.at, "!_" if first.kind == "!" else "-_", None, [node])
 
-    def _member(self) -> Node:
-        node = self._primary()
+    def _parse_member(self) -> Node:
+        node = self._parse_primary()
         links = 0
         while True:
-            token = self._tokens[self._place]
+            token = self._tokens[self._position]
             if token.kind == ".":
-                self._place += 1
-                node = self._selected(node, token)
+                self._position += 1
+                node = self._parse_selection(node, token)
             elif token.kind == "[":
-                self._place += 1
-                function = "_[?_]" if self._next("?") else "_[_]"
-                node = Call(token.at, function, None, [node, self._expression()])
-                self._take("]")
-            elif token.kind == "{" and (name := _qualified(node)):
-                self._place += 1
-                node = Structure(token.at, name, self._fields())
+                self._position += 1
+                function = "_[?_]" if self._accept_token("?") else "_[_]"
+                node = Call(token.at, function, None, [node, self._parse_expression()])
+                self._expect_token("]")
+            elif token.kind == "{" and (name := _format_qualified_name(node)):
+                self._position += 1
+                node = StructLiteral(token.at, name, self._parse_struct_fields())
             else:
                 return node
             links += 1
             if links > MAX_DEPTH:
-                self._faults = [Fault(NOWHERE, "max recursion depth exceeded")]
-                raise _SyntaxFault
+                self._errors = [Diagnostic(NO_POSITION, "max recursion depth exceeded")]
+                raise _ParseAborted
 
-    def _selected(self, node: Node, dot: Token) -> Node:
-        maybe = self._next("?")
-        name = self._tokens[self._place]
+    def _parse_selection(self, node: Node, dot: Token) -> Node:
+        is_optional = self._accept_token("?")
+        name = self._tokens[self._position]
         if name.kind in RESERVED:
-            raise self._wrong(name, f"mismatched input '{name.text}' expecting IDENTIFIER")
+            raise self._report_syntax_error(name, f"mismatched input '{name.text}' expecting IDENTIFIER")
         if name.kind not in ("name", "escaped"):
-            raise self._wrong(name, f"no viable alternative at input '.{name.text if name.kind else ''}'")
-        self._place += 1
+            raise self._report_syntax_error(name, f"no viable alternative at input '.{name.text if name.kind else ''}'")
+        self._position += 1
         field = name.text.strip("`")
-        if maybe:
+        if is_optional:
             return Call(dot.at, "_?._", None, [node, Literal(name.at, field)])
-        opening = self._tokens[self._place]
+        opening = self._tokens[self._position]
         if opening.kind == "(" and name.kind == "name":
-            self._place += 1
-            return self._call(opening, name.text, node)
+            self._position += 1
+            return self._parse_call(opening, name.text, node)
         return Select(dot.at, node, field)
 
-    def _call(self, opening: Token, function: str, target: Node | None) -> Node:
-        arguments = self._items(")", self._expression)
+    def _parse_call(self, opening: Token, function: str, target: Node | None) -> Node:
+        arguments = self._parse_comma_separated(")", self._parse_expression)
         macro = MACROS.get((function, len(arguments), target is not None))
         if self._binds and isinstance(target, Name) and (target.name, function, len(arguments)) == ("cel", "bind", 3):
-            macro = bind_macro
+            macro = expand_bind
         if macro is None:
             return Call(opening.at, function, target, arguments)
         try:
             return macro(opening.at, target, arguments)
         except MacroError as error:
-            self._faults.append(Fault(error.at, str(error)))
+            self._errors.append(Diagnostic(error.at, str(error)))
             return Literal(opening.at, None)
 
-    def _items(self, closing: str, item: Callable[[], T]) -> list[T]:
+    def _parse_comma_separated(self, closing: str, parse_item: Callable[[], T]) -> list[T]:
         """Parses comma-separated items up to the closing bracket."""
-        found: list[T] = []
-        while self._tokens[self._place].kind != closing:
-            found.append(item())
-            if not self._next(","):
+        items: list[T] = []
+        while self._tokens[self._position].kind != closing:
+            items.append(parse_item())
+            if not self._accept_token(","):
                 break
-            if closing == ")" and self._tokens[self._place].kind == ")":
-                raise self._operand_missing(self._tokens[self._place])
-            if closing != ")" and not self._tokens[self._place].kind:
+            if closing == ")" and self._tokens[self._position].kind == ")":
+                raise self._report_missing_operand(self._tokens[self._position])
+            if closing != ")" and not self._tokens[self._position].kind:
                 break  # a trailing comma is allowed, so the error to report is the missing bracket
-        self._take(closing)
-        return found
+        self._expect_token(closing)
+        return items
 
-    def _primary(self) -> Node:
-        token = self._tokens[self._place]
+    def _parse_primary(self) -> Node:
+        token = self._tokens[self._position]
         kind = token.kind
-        self._place += 1
+        self._position += 1
         if kind == "name":
-            return self._named(token, "")
+            return self._parse_identifier_or_call(token, "")
         if kind in _LITERALS:
-            return self._literal(token, "")
+            return self._parse_literal(token, "")
         if kind in _CONSTANTS:
             return Literal(token.at, _CONSTANTS[kind])
         if kind == "(":
-            node = self._expression()
-            self._take(")")
+            node = self._parse_expression()
+            self._expect_token(")")
             return node
         if kind == "[":
             optional: set[int] = set()
             items: list[Node] = []
 
-            def item() -> None:
-                if self._next("?"):
+            def parse_list_item() -> None:
+                if self._accept_token("?"):
                     optional.add(len(items))
-                items.append(self._expression())
+                items.append(self._parse_expression())
 
-            self._items("]", item)
-            return Listing(token.at, items, frozenset(optional))
+            self._parse_comma_separated("]", parse_list_item)
+            return ListLiteral(token.at, items, frozenset(optional))
         if kind == "{":
-            return Mapping(token.at, self._items("}", self._entry))
-        if kind == "-" and self._tokens[self._place].kind in ("int", "double"):
-            self._place += 1
-            return self._literal(self._tokens[self._place - 1], "-", token.at)
-        if kind == "." and self._tokens[self._place].kind == "name":
-            self._place += 1
-            return self._named(self._tokens[self._place - 1], ".")
-        raise self._operand_missing(token)
+            return MapLiteral(token.at, self._parse_comma_separated("}", self._parse_map_entry))
+        if kind == "-" and self._tokens[self._position].kind in ("int", "double"):
+            self._position += 1
+            return self._parse_literal(self._tokens[self._position - 1], "-", token.at)
+        if kind == "." and self._tokens[self._position].kind == "name":
+            self._position += 1
+            return self._parse_identifier_or_call(self._tokens[self._position - 1], ".")
+        raise self._report_missing_operand(token)
 
-    def _operand_missing(self, token: Token) -> _SyntaxFault:
-        following = self._tokens[min(self._place, len(self._tokens) - 1)]
-        what = "extraneous" if token.kind and following.kind in _OPERANDS else "mismatched"
-        return self._wrong(token, f"{what} input '{token.text}' expecting {_OPERAND_NAMES}")
+    def _report_missing_operand(self, token: Token) -> _ParseAborted:
+        following = self._tokens[min(self._position, len(self._tokens) - 1)]
+        adjective = "extraneous" if token.kind and following.kind in _OPERANDS else "mismatched"
+        return self._report_syntax_error(token, f"{adjective} input '{token.text}' expecting {_OPERAND_NAMES}")
 
-    def _named(self, token: Token, dot: str) -> Node:
+    def _parse_identifier_or_call(self, token: Token, dot: str) -> Node:
         if token.text in RESERVED:
-            self._faults.append(Fault(token.at, f"reserved identifier: {token.text}"))
-        opening = self._tokens[self._place]
+            self._errors.append(Diagnostic(token.at, f"reserved identifier: {token.text}"))
+        opening = self._tokens[self._position]
         if opening.kind == "(":
-            self._place += 1
-            return self._call(opening, token.text, None)
+            self._position += 1
+            return self._parse_call(opening, token.text, None)
         return Name(token.at, dot + token.text)
 
-    def _literal(self, token: Token, sign: str, at: int | None = None) -> Node:
-        place = token.at if at is None else at
+    def _parse_literal(self, token: Token, sign: str, at: int | None = None) -> Node:
+        position = token.at if at is None else at
         try:
-            return Literal(place, read(token, sign))
+            return Literal(position, parse_literal(token, sign))
         except ValueError as error:
-            self._faults.append(Fault(place, str(error)))
-            return Literal(place, None)
+            self._errors.append(Diagnostic(position, str(error)))
+            return Literal(position, None)
 
-    def _entry(self) -> Entry:
-        optional = self._next("?")
-        key = self._expression()
-        colon = self._take(":")
-        return Entry(colon.at, key, self._expression(), optional)
+    def _parse_map_entry(self) -> MapEntry:
+        optional = self._accept_token("?")
+        key = self._parse_expression()
+        colon = self._expect_token(":")
+        return MapEntry(colon.at, key, self._parse_expression(), optional)
 
-    def _fields(self) -> list[Field]:
-        def field() -> Field:
-            optional = self._next("?")
-            name = self._tokens[self._place]
+    def _parse_struct_fields(self) -> list[StructField]:
+        def parse_field() -> StructField:
+            optional = self._accept_token("?")
+            name = self._tokens[self._position]
             if name.kind not in ("name", "escaped"):
-                raise self._wrong(name, f"mismatched input '{name.text}' expecting {{'}}', IDENTIFIER}}")
-            self._place += 1
-            colon = self._take(":")
-            return Field(colon.at, name.text.strip("`"), self._expression(), optional)
+                raise self._report_syntax_error(name, f"mismatched input '{name.text}' expecting {{'}}', IDENTIFIER}}")
+            self._position += 1
+            colon = self._expect_token(":")
+            return StructField(colon.at, name.text.strip("`"), self._parse_expression(), optional)
 
-        return self._items("}", field)
+        return self._parse_comma_separated("}", parse_field)
 
 
-def _qualified(node: Node) -> str:
+def _format_qualified_name(node: Node) -> str:
     """The node as a dotted name such as ``a.b.c``; "" if it is not such a name."""
     parts: list[str] = []
     while isinstance(node, Select) and not node.tests:

@@ -5,20 +5,20 @@ from __future__ import annotations
 from typing import Any, NamedTuple
 
 from orchestrator.api.cel.calls import MAX_COST
-from orchestrator.api.cel.checker import Checker, Environment
-from orchestrator.api.cel.code import Run
+from orchestrator.api.cel.checker import Environment, TypeChecker
+from orchestrator.api.cel.code import Evaluator
 from orchestrator.api.cel.compiler import Compiler
-from orchestrator.api.cel.errors import FAILURES, CelError, CostExceeded, described
-from orchestrator.api.cel.faults import NOWHERE, Fault, shown
-from orchestrator.api.cel.literals import call_faults, mixture_faults
+from orchestrator.api.cel.errors import EVALUATION_ERRORS, CelError, CostExceeded, describe_evaluation_error
+from orchestrator.api.cel.faults import NO_POSITION, Diagnostic, format_diagnostics
+from orchestrator.api.cel.literals import check_constant_arguments, check_homogeneous_literal
 from orchestrator.api.cel.parser import MAX_DEPTH, parse
 from orchestrator.api.cel.tree import Node
 from orchestrator.api.cel.types import Type
-from orchestrator.api.cel.values import start_spending
+from orchestrator.api.cel.values import reset_step_count
 
 TOO_EXPENSIVE = "operation cancelled: actual cost limit exceeded"
 _SCALAR = frozenset({"null", "bool", "int", "uint", "double", "string", "bytes", "timestamp", "duration", "type"})
-_INSIDE = frozenset(
+_NON_COMPARING = frozenset(
     {"size", "_[_]", "_[?_]", "_?._", "_?_:_", "hasValue", "optional.of", "value", "@not_strictly_false"}
 )
 """Functions that neither compare nor pass on the contents of a list or an object."""
@@ -27,7 +27,7 @@ _ORDERED = frozenset({"_==_", "_!=_", "_+_"})
 """Functions for which the type of a list matters, whatever its items are."""
 
 
-class Outcome(NamedTuple):
+class EvaluationResult(NamedTuple):
     """The result of an evaluation: a value, or ``problem`` with the reason why there is none."""
 
     value: Any
@@ -38,8 +38,8 @@ class Outcome(NamedTuple):
 class Program:
     """One compiled expression."""
 
-    def __init__(self, tree: Node, type: Type, checker: Checker, variables: tuple[str, ...]) -> None:
-        compiler = Compiler({name: place for place, name in enumerate(variables, 1)})
+    def __init__(self, tree: Node, type: Type, checker: TypeChecker, variables: tuple[str, ...]) -> None:
+        compiler = Compiler({name: index for index, name in enumerate(variables, 1)})
         code = compiler.compile(tree)
         self.tree = tree
         self.type = type
@@ -47,60 +47,62 @@ class Program:
         """The variables that the expression names."""
         self.needed = tuple(name if name in self.used else "" for name in variables)
         """The variables whose values ``evaluate`` takes, in their order; "" in place of those that are not used."""
-        self.compares = any(_compares(call) for call in checker.calls)
+        self.compares = any(_compares_composites(call) for call in checker.calls)
         """Whether the expression compares whole objects or lists, or passes them on."""
-        self._run: Run = code.run
+        self._run: Evaluator = code.run
         self._cost = code.cost
-        self._more = [None] * (compiler.length - len(variables) - 1)
+        self._macro_slots = [None] * (compiler.length - len(variables) - 1)
 
-    def evaluate(self, *values: Any) -> Outcome:
+    def evaluate(self, *values: Any) -> EvaluationResult:
         """Evaluates the expression. ``values`` has the values of the variables, in the order of their declaration."""
-        frame = [self._cost, *values, *self._more]
-        start_spending()
+        frame = [self._cost, *values, *self._macro_slots]
+        reset_step_count()
         try:
-            found = self._run(frame)
-        except FAILURES as error:
-            problem, found = described(error), None
+            result = self._run(frame)
+        except EVALUATION_ERRORS as error:
+            message, result = describe_evaluation_error(error), None
         except RecursionError:
-            problem, found = "evaluation is nested too deeply", None
+            message, result = "evaluation is nested too deeply", None
         except CostExceeded:
-            return Outcome(None, TOO_EXPENSIVE, max(frame[0], MAX_COST))
+            return EvaluationResult(None, TOO_EXPENSIVE, max(frame[0], MAX_COST))
         else:
-            problem = ""
+            message = ""
         if frame[0] > MAX_COST:
-            return Outcome(None, TOO_EXPENSIVE, frame[0])
-        return Outcome(found, problem, frame[0])
+            return EvaluationResult(None, TOO_EXPENSIVE, frame[0])
+        return EvaluationResult(result, message, frame[0])
 
 
 def compile_program(text: str, environment: Environment) -> Program:
-    """Raises CelError."""
+    """Parses, checks and compiles an expression. Raises CelError."""
     try:
         tree = parse(text, binds=environment.binds)
-        checker = Checker(environment)
-        type = checker.run(tree)
-        faults = checker.faults or _literal_faults(checker)
-        if faults:
-            raise CelError(shown(text, faults))
+        checker = TypeChecker(environment)
+        type = checker.check_expression(tree)
+        errors = checker.errors or _collect_literal_errors(checker)
+        if errors:
+            raise CelError(format_diagnostics(text, errors))
         return Program(tree, type, checker, tuple(environment.variables))
     except RecursionError as error:
-        raise CelError(shown(text, [Fault(NOWHERE, f"expression recursion limit exceeded: {MAX_DEPTH}")])) from error
+        raise CelError(
+            format_diagnostics(text, [Diagnostic(NO_POSITION, f"expression recursion limit exceeded: {MAX_DEPTH}")])
+        ) from error
 
 
-def _literal_faults(checker: Checker) -> list[Fault]:
-    faults = [fault for call in checker.calls for fault in call_faults(call)]
-    return faults + [fault for literal in checker.literals for fault in mixture_faults(literal)]
+def _collect_literal_errors(checker: TypeChecker) -> list[Diagnostic]:
+    errors = [error for call in checker.calls for error in check_constant_arguments(call)]
+    return errors + [error for literal in checker.literals for error in check_homogeneous_literal(literal)]
 
 
-def _compares(call: Any) -> bool:
-    if call.function in _INSIDE:
+def _compares_composites(call: Any) -> bool:
+    if call.function in _NON_COMPARING:
         return False
     arguments = [call.target, *call.arguments] if call.target else call.arguments
     if call.function in _ORDERED:
-        return any(each.type.kind not in _SCALAR for each in arguments)
-    return any(_is_whole(each.type) for each in arguments)
+        return any(argument.type.kind not in _SCALAR for argument in arguments)
+    return any(_is_composite(argument.type) for argument in arguments)
 
 
-def _is_whole(type: Type) -> bool:
+def _is_composite(type: Type) -> bool:
     if type.kind == "list":
         return type.parameters[0].kind not in _SCALAR
     return type.kind not in _SCALAR and type.name != "optional_type"

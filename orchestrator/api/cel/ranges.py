@@ -6,27 +6,27 @@ import math
 
 Range = tuple[int, int]
 
-MOST = 2**64 - 1
-ANY: Range = (0, MOST)
+MAX_UINT64 = 2**64 - 1
+ANY: Range = (0, MAX_UINT64)
 ONE: Range = (1, 1)
 NONE: Range = (0, 0)
 
 
-def plus(*ranges: Range) -> Range:
-    return min(sum(each[0] for each in ranges), MOST), min(sum(each[1] for each in ranges), MOST)
+def add_ranges(*ranges: Range) -> Range:
+    return min(sum(bounds[0] for bounds in ranges), MAX_UINT64), min(sum(bounds[1] for bounds in ranges), MAX_UINT64)
 
 
-def times(one: Range, other: Range) -> Range:
-    return min(one[0] * other[0], MOST), min(one[1] * other[1], MOST)
+def multiply_ranges(first: Range, second: Range) -> Range:
+    return min(first[0] * second[0], MAX_UINT64), min(first[1] * second[1], MAX_UINT64)
 
 
-def scaled(range: Range, factor: float) -> Range:
-    return _scaled(range[0], factor), _scaled(range[1], factor)
+def scale_range(bounds: Range, factor: float) -> Range:
+    return _scale_bound(bounds[0], factor), _scale_bound(bounds[1], factor)
 
 
-def _scaled(size: int, factor: float) -> int:
-    return min(math.ceil(float(size) * factor), MOST)
+def _scale_bound(size: int, factor: float) -> int:
+    return min(math.ceil(float(size) * factor), MAX_UINT64)
 
 
-def united(one: Range, other: Range) -> Range:
-    return min(one[0], other[0]), max(one[1], other[1])
+def unite_ranges(first: Range, second: Range) -> Range:
+    return min(first[0], second[0]), max(first[1], second[1])

@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 
 from orchestrator.api.cel.library.times import parse_date, parse_duration, parse_timestamp
-from orchestrator.api.cel.names import escaped
+from orchestrator.api.cel.names import escape_field_name
 from orchestrator.api.cel.types import (
     BOOL,
     BYTES,
@@ -44,7 +44,7 @@ _FORMATS = {
 _SCALARS = {"boolean": (BOOL, 4), "number": (DOUBLE, 1), "integer": (INT, 1)}
 
 
-class Declared(msgspec.Struct, eq=False):
+class DeclaredType(msgspec.Struct, eq=False):
     """A type with the limits of its values."""
 
     type: Type
@@ -52,128 +52,133 @@ class Declared(msgspec.Struct, eq=False):
     """The minimum size of a value in JSON, in bytes."""
     most: int = 0
     """The greatest length of a string, list or map."""
-    item: Declared | None = None
-    key: Declared | None = None
-    fields: dict[str, Declared] = {}
+    item: DeclaredType | None = None
+    key: DeclaredType | None = None
+    fields: dict[str, DeclaredType] = {}
     """The types of the fields, by the fields' names in expressions."""
 
-    def at(self, place: tuple[str, ...]) -> Declared | None:
-        """The declared type of the nested value at the path ``place``, whose first part is the variable's name."""
-        if not place:
+    def find_at_path(self, path: tuple[str, ...]) -> DeclaredType | None:
+        """The declared type of the nested value at the path ``path``, whose first part is the variable's name."""
+        if not path:
             return None
-        found: Declared | None = self
-        for name in place[1:]:
-            assert found is not None
+        current: DeclaredType | None = self
+        for name in path[1:]:
+            assert current is not None
             if name in ("@items", "@values"):
-                found = found.item
+                current = current.item
             elif name == "@keys":
-                found = found.key
+                current = current.key
             else:
-                found = found.fields.get(name)
-            if found is None:
+                current = current.fields.get(name)
+            if current is None:
                 return None
-        return found
+        return current
 
-    def objects(self) -> dict[str, Mapping[str, Type]]:
+    def collect_object_types(self) -> dict[str, Mapping[str, Type]]:
         """The fields of each object type nested in this type, itself included, by the type's name."""
-        found: dict[str, Mapping[str, Type]] = {}
+        object_types: dict[str, Mapping[str, Type]] = {}
         if self.type.kind == "object":
-            found[self.type.name] = {name: each.type for name, each in self.fields.items()}
-        for below in (self.item, *self.fields.values()):
-            if below is not None:
-                found |= below.objects()
-        return found
+            object_types[self.type.name] = {name: field.type for name, field in self.fields.items()}
+        for child in (self.item, *self.fields.values()):
+            if child is not None:
+                object_types |= child.collect_object_types()
+        return object_types
 
 
-def declared(schema: Object, name: str = "selfType", *, root: bool = False) -> Declared | None:
+def declare_schema_type(schema: Object, name: str = "selfType", *, root: bool = False) -> DeclaredType | None:
     """The CEL type of a schema, with its size limits; None for data that expressions cannot access.
 
     ``root`` says that the schema describes a whole resource.
     """
     length = schema.get("maxLength")
     if schema.get("x-kubernetes-int-or-string"):
-        return Declared(DYN, 1, max(length, 0) * 4 if length is not None else MAX_REQUEST_BYTES - 2)
+        return DeclaredType(DYN, 1, max(length, 0) * 4 if length is not None else MAX_REQUEST_BYTES - 2)
     if root:
-        schema = with_metadata(schema)
+        schema = add_metadata_fields(schema)
     kind = schema.get("type")
     if kind == "array":
-        return _array(schema, name)
+        return _declare_array(schema, name)
     if kind == "object":
-        return _object(schema, name)
+        return _declare_object(schema, name)
     if kind == "string":
-        return _string(schema, length)
+        return _declare_string(schema, length)
     if kind in _SCALARS:
-        return Declared(*_SCALARS[kind])
+        return DeclaredType(*_SCALARS[kind])
     return None
 
 
-def _string(schema: Object, length: int | None) -> Declared:
+def _declare_string(schema: Object, length: int | None) -> DeclaredType:
     kind = schema.get("format")
     if kind in _FORMATS:
-        type, least, most = _FORMATS[kind]
-        return Declared(type, least, max(length, 0) if kind == "byte" and length is not None else most)
+        type, min_bytes, max_length = _FORMATS[kind]
+        return DeclaredType(type, min_bytes, max(length, 0) if kind == "byte" and length is not None else max_length)
     if length is not None:
-        return Declared(STRING, 2, max(length, 0) * 4)
+        return DeclaredType(STRING, 2, max(length, 0) * 4)
     if schema.get("enum"):
-        return Declared(STRING, 2, max(len(str(each).encode()) for each in schema["enum"]))
-    return Declared(STRING, 2, MAX_REQUEST_BYTES - 2)
+        return DeclaredType(STRING, 2, max(len(str(choice).encode()) for choice in schema["enum"]))
+    return DeclaredType(STRING, 2, MAX_REQUEST_BYTES - 2)
 
 
-def _below(schema: Any, name: str) -> Declared | None:
+def _declare_nested(schema: Any, name: str) -> DeclaredType | None:
     if not isinstance(schema, dict):
         return None
-    return declared(schema, name, root=bool(schema.get("x-kubernetes-embedded-resource")))
+    return declare_schema_type(schema, name, root=bool(schema.get("x-kubernetes-embedded-resource")))
 
 
-def _array(schema: Object, name: str) -> Declared | None:
-    item = _below(schema.get("items"), f"{name}.@idx")
+def _declare_array(schema: Object, name: str) -> DeclaredType | None:
+    item = _declare_nested(schema.get("items"), f"{name}.@idx")
     if item is None:
         return None
-    most = schema.get("maxItems")
-    count = (MAX_REQUEST_BYTES - 2) // (item.least + 1) if most is None else max(most, 0)
-    return Declared(list_of(item.type), 2, count, item)
+    max_items = schema.get("maxItems")
+    count = (MAX_REQUEST_BYTES - 2) // (item.least + 1) if max_items is None else max(max_items, 0)
+    return DeclaredType(list_of(item.type), 2, count, item)
 
 
-def _object(schema: Object, name: str) -> Declared | None:
+def _declare_object(schema: Object, name: str) -> DeclaredType | None:
     if isinstance(schema.get("additionalProperties"), dict):
-        item = _below(schema["additionalProperties"], f"{name}.@elem")
+        item = _declare_nested(schema["additionalProperties"], f"{name}.@elem")
         if item is None:
             return None
-        most = schema.get("maxProperties")
-        count = (MAX_REQUEST_BYTES - 2) // (item.least + 6) if most is None else max(most, 0)
-        return Declared(map_of(STRING, item.type), 2, count, item, Declared(STRING, 2))
-    fields, least, required = {}, 2, set(schema.get("required") or ())
-    for field, below in (schema.get("properties") or {}).items():
-        spelled = escaped(field)
-        made = _below(below, f"{name}.{spelled}")
-        if made is None:
+        max_properties = schema.get("maxProperties")
+        count = (MAX_REQUEST_BYTES - 2) // (item.least + 6) if max_properties is None else max(max_properties, 0)
+        return DeclaredType(map_of(STRING, item.type), 2, count, item, DeclaredType(STRING, 2))
+    fields, min_bytes, required = {}, 2, set(schema.get("required") or ())
+    for field, field_schema in (schema.get("properties") or {}).items():
+        escaped_name = escape_field_name(field)
+        field_type = _declare_nested(field_schema, f"{name}.{escaped_name}")
+        if field_type is None:
             continue
-        if spelled:
-            fields[spelled] = made
-        if field in required and below.get("default") is None:
-            least += len(field.encode()) + made.least + 4
-    return Declared(object_type(name), least, fields=fields)
+        if escaped_name:
+            fields[escaped_name] = field_type
+        if field in required and field_schema.get("default") is None:
+            min_bytes += len(field.encode()) + field_type.least + 4
+    return DeclaredType(object_type(name), min_bytes, fields=fields)
 
 
-def with_metadata(schema: Object) -> Object:
+def add_metadata_fields(schema: Object) -> Object:
     """A resource's schema plus ``kind``, ``apiVersion``, ``metadata.name`` and ``metadata.generateName``."""
     properties = schema.get("properties") or {}
     metadata = (properties.get("metadata") or {}).get("properties") or {}
-    given = [properties.get("kind"), properties.get("apiVersion"), metadata.get("name"), metadata.get("generateName")]
-    if all(each is not None and each.get("type") == "string" for each in given):
+    standard_fields = [
+        properties.get("kind"),
+        properties.get("apiVersion"),
+        metadata.get("name"),
+        metadata.get("generateName"),
+    ]
+    if all(field is not None and field.get("type") == "string" for field in standard_fields):
         return schema
     names = {
-        name: _TEXT | {"maxLength": min(most, (metadata.get(name) or {}).get("maxLength", most))}
-        for name, most in (("name", MAX_NAME), ("generateName", MAX_NAME - 1))
+        name: _TEXT | {"maxLength": min(max_length, (metadata.get(name) or {}).get("maxLength", max_length))}
+        for name, max_length in (("name", MAX_NAME), ("generateName", MAX_NAME - 1))
     }
-    known = {"kind": _TEXT, "apiVersion": _TEXT, "metadata": {"type": "object", "properties": names}}
-    return {**schema, "properties": {**properties, **known}}
+    added = {"kind": _TEXT, "apiVersion": _TEXT, "metadata": {"type": "object", "properties": names}}
+    return {**schema, "properties": {**properties, **added}}
 
 
-Read = Callable[[Any], Any]
+ValueConverter = Callable[[Any], Any]
 
 
-def reader(schema: Object, *, exact: bool) -> Read | None:
+def make_value_converter(schema: Object, *, exact: bool) -> ValueConverter | None:
     """A function that converts JSON to the values of expressions; None if no conversion is needed.
 
     ``exact``: lists are compared or passed on, so that it matters which are sets.
@@ -183,52 +188,62 @@ def reader(schema: Object, *, exact: bool) -> Read | None:
         return None
     kind = schema.get("type")
     if kind == "number":
-        return _number
+        return _convert_number
     if kind == "string":
-        return _TEXTS.get(schema.get("format") or "")
+        return _STRING_CONVERTERS.get(schema.get("format") or "")
     if kind == "array" and isinstance(schema.get("items"), dict):
-        return _list_reader(schema, exact)
+        return _make_list_converter(schema, exact)
     if kind != "object":
         return None
     rest = schema.get("additionalProperties")
-    return _map_reader(rest, exact) if isinstance(rest, dict) else _object_reader(schema, exact)
+    return _make_map_converter(rest, exact) if isinstance(rest, dict) else _make_object_converter(schema, exact)
 
 
-def _number(value: Any) -> Any:
+def _convert_number(value: Any) -> Any:
     try:
         return float(value) if type(value) is int else value
     except OverflowError:
         return value
 
 
-def _list_reader(schema: Object, exact: bool) -> Read | None:
-    each = reader(schema["items"], exact=exact)
+def _make_list_converter(schema: Object, exact: bool) -> ValueConverter | None:
+    convert_item = make_value_converter(schema["items"], exact=exact)
     if exact and schema.get("x-kubernetes-list-type") in ("map", "set"):
         keys = tuple(schema.get("x-kubernetes-list-map-keys") or ())
-        return _reads(list, lambda value: AssociativeList(value if each is None else list(map(each, value)), keys))
-    return None if each is None else _reads(list, lambda value: list(map(each, value)))
+        return _restrict_to_class(
+            list, lambda value: AssociativeList(value if convert_item is None else list(map(convert_item, value)), keys)
+        )
+    return None if convert_item is None else _restrict_to_class(list, lambda value: list(map(convert_item, value)))
 
 
-def _map_reader(rest: Object, exact: bool) -> Read | None:
-    each = reader(rest, exact=exact)
-    return None if each is None else _reads(dict, lambda value: {name: each(item) for name, item in value.items()})
-
-
-def _object_reader(schema: Object, exact: bool) -> Read | None:
-    found = {name: reader(below, exact=exact) for name, below in (schema.get("properties") or {}).items()}
-    made = {name: each for name, each in found.items() if each is not None}
-    if not made:
-        return None
-    return _reads(
-        dict, lambda value: {name: made[name](item) if name in made else item for name, item in value.items()}
+def _make_map_converter(value_schema: Object, exact: bool) -> ValueConverter | None:
+    convert_item = make_value_converter(value_schema, exact=exact)
+    return (
+        None
+        if convert_item is None
+        else _restrict_to_class(dict, lambda value: {name: convert_item(item) for name, item in value.items()})
     )
 
 
-def _reads(kind: type, read: Read) -> Read:
-    return lambda value: read(value) if isinstance(value, kind) else value
+def _make_object_converter(schema: Object, exact: bool) -> ValueConverter | None:
+    candidates = {
+        name: make_value_converter(field_schema, exact=exact)
+        for name, field_schema in (schema.get("properties") or {}).items()
+    }
+    converters = {name: converter for name, converter in candidates.items() if converter is not None}
+    if not converters:
+        return None
+    return _restrict_to_class(
+        dict,
+        lambda value: {name: converters[name](item) if name in converters else item for name, item in value.items()},
+    )
 
 
-_WORDS = re.compile(r"(\d+) *(\w+?)s?")
+def _restrict_to_class(kind: type, convert: ValueConverter) -> ValueConverter:
+    return lambda value: convert(value) if isinstance(value, kind) else value
+
+
+_NUMBER_AND_UNIT = re.compile(r"(\d+) *(\w+?)s?")
 _UNITS = {
     **dict.fromkeys(("w", "week"), 7 * 86400),
     **dict.fromkeys(("d", "day"), 86400),
@@ -239,29 +254,29 @@ _UNITS = {
 """The length in seconds of each unit that the format ``duration`` allows besides Go's units."""
 
 
-def _duration(text: str) -> Duration:
+def _parse_openapi_duration(text: str) -> Duration:
     try:
         return parse_duration(text)
     except ValueError:
-        found = _WORDS.fullmatch(text)
-        if found is None or found[2] not in _UNITS:
+        match = _NUMBER_AND_UNIT.fullmatch(text)
+        if match is None or match[2] not in _UNITS:
             raise
-        return Duration(int(found[1]) * _UNITS[found[2]] * NANO)
+        return Duration(int(match[1]) * _UNITS[match[2]] * NANO)
 
 
-def _text_reader(parse: Callable[[str], Any]) -> Read:
-    def read(text: Any) -> Any:
+def _make_string_converter(parse: Callable[[str], Any]) -> ValueConverter:
+    def convert(text: Any) -> Any:
         try:
             return parse(text) if isinstance(text, str) else text
         except ValueError:
             return text
 
-    return read
+    return convert
 
 
-_TEXTS = {
-    "byte": _text_reader(base64.b64decode),
-    "duration": _text_reader(_duration),
-    "date": _text_reader(parse_date),
-    "date-time": _text_reader(parse_timestamp),
+_STRING_CONVERTERS = {
+    "byte": _make_string_converter(base64.b64decode),
+    "duration": _make_string_converter(_parse_openapi_duration),
+    "date": _make_string_converter(parse_date),
+    "date-time": _make_string_converter(parse_timestamp),
 }

@@ -33,38 +33,41 @@ _CONTROLS = {"a": "\a", "b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "
 
 
 class Token(NamedTuple):
-    """``kind`` is ``name``, ``escaped``, the kind of a literal, or for signs and keywords their text; "" at the end."""
+    """A token of an expression.
+
+    ``kind`` is ``name``, ``escaped``, the kind of a literal, or for signs and keywords their text; "" at the end.
+    """
 
     kind: str
     text: str
     at: int
 
 
-def tokens(text: str) -> tuple[list[Token], list[tuple[int, str]]]:
-    """The tokens, the last of which has the kind "", and the pieces of text that are not valid tokens, with their
+def tokenize(text: str) -> tuple[list[Token], list[tuple[int, str]]]:
+    """The tokens, the last of which has the kind "", and the fragments of text that are not valid tokens, with their
     positions."""
-    found: list[Token] = []
-    wrong: list[tuple[int, str]] = []
-    place = 0
+    tokens: list[Token] = []
+    invalid_spans: list[tuple[int, str]] = []
+    position = 0
     match = _TOKEN.match
-    while place < len(text):
-        token = match(text, place)
+    while position < len(text):
+        token = match(text, position)
         if token is None:
-            end = _wrong_end(text, place)
-            wrong.append((place, text[place:end]))
-            place = end
+            end = _find_invalid_span_end(text, position)
+            invalid_spans.append((position, text[position:end]))
+            position = end
             continue
         kind = token.lastgroup
         if kind != "space":
-            word = token[0]
-            found.append(Token(word if kind == "sign" or word in _KEYWORDS else str(kind), word, place))
-        place = token.end()
-    found.append(Token("", "<EOF>", len(text)))
-    return found, wrong
+            lexeme = token[0]
+            tokens.append(Token(lexeme if kind == "sign" or lexeme in _KEYWORDS else str(kind), lexeme, position))
+        position = token.end()
+    tokens.append(Token("", "<EOF>", len(text)))
+    return tokens, invalid_spans
 
 
-def _wrong_end(text: str, start: int) -> int:
-    """The end of an invalid piece of text: after the first character that cannot be part of a token."""
+def _find_invalid_span_end(text: str, start: int) -> int:
+    """The end of an invalid fragment of text: after the first character that cannot be part of a token."""
     if text[start] in "=&|":
         return start + 2
     end = start + 1
@@ -77,13 +80,13 @@ def _wrong_end(text: str, start: int) -> int:
     return end
 
 
-def read(token: Token, sign: str = "") -> Any:
+def parse_literal(token: Token, sign: str = "") -> Any:
     """The value of a literal. Raises ValueError."""
     text = token.text
     if token.kind == "string":
-        return _unquoted(text)
+        return _parse_string_literal(text)
     if token.kind == "bytes":
-        return _bytes(text[1:])
+        return _parse_bytes_literal(text[1:])
     if token.kind == "double":
         return float(sign + text)
     number = int(sign + text.rstrip("uU"), 16 if text.startswith("0x") else 10)
@@ -96,7 +99,7 @@ def read(token: Token, sign: str = "") -> Any:
     return number
 
 
-def _bare(text: str) -> tuple[str, bool]:
+def _strip_quotes(text: str) -> tuple[str, bool]:
     """The text between the quotes, and whether it is raw."""
     raw = text[0] in "rR"
     text = text[raw:]
@@ -104,14 +107,14 @@ def _bare(text: str) -> tuple[str, bool]:
     return text[quotes:-quotes].replace("\r\n", "\n").replace("\r", "\n"), raw
 
 
-def _unquoted(text: str) -> str:
-    inner, raw = _bare(text)
+def _parse_string_literal(text: str) -> str:
+    inner, raw = _strip_quotes(text)
     if raw or "\\" not in inner:
         return inner
-    return _ESCAPES.sub(lambda found: _unescaped(found[0][1:]), inner)
+    return _ESCAPES.sub(lambda match: _decode_escape(match[0][1:]), inner)
 
 
-def _unescaped(text: str) -> str:
+def _decode_escape(text: str) -> str:
     if text[0] in "xXuU":
         code = int(text[1:], 16)
         if code > 0x10FFFF or 0xD800 <= code <= 0xDFFF:
@@ -122,16 +125,16 @@ def _unescaped(text: str) -> str:
     return _CONTROLS.get(text, text)
 
 
-def _bytes(text: str) -> bytes:
-    """In bytes, ``\\x`` and octal escapes stand for one byte, not for a character."""
-    inner, raw = _bare(text)
+def _parse_bytes_literal(text: str) -> bytes:
+    """Parses a bytes literal, in which hexadecimal and octal escapes stand for one byte, not for a character."""
+    inner, raw = _strip_quotes(text)
     if raw or "\\" not in inner:
         return inner.encode()
-    made, place = bytearray(), 0
-    for found in _ESCAPES.finditer(inner):
-        made += inner[place : found.start()].encode()
-        escape, place = found[0][1:], found.end()
+    decoded, position = bytearray(), 0
+    for match in _ESCAPES.finditer(inner):
+        decoded += inner[position : match.start()].encode()
+        escape, position = match[0][1:], match.end()
         if escape[0] in "uU":
             raise ValueError("unable to unescape string")
-        made += bytes([ord(_unescaped(escape))]) if escape[0] in "xX0123" else _unescaped(escape).encode()
-    return bytes(made + inner[place:].encode())
+        decoded += bytes([ord(_decode_escape(escape))]) if escape[0] in "xX0123" else _decode_escape(escape).encode()
+    return bytes(decoded + inner[position:].encode())

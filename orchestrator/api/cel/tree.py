@@ -25,8 +25,8 @@ class Name(msgspec.Struct, eq=False):
 
 
 class Select(msgspec.Struct, eq=False):
-    """``operand.field``, or ``has(operand.field)`` if ``tests`` is true. ``variable`` is set if the whole dotted name
-    refers to a variable or a type."""
+    """A field selection: ``operand.field``, or ``has(operand.field)`` if ``tests`` is true. ``variable`` is set if the
+    whole dotted name refers to a variable or a type."""
 
     at: int
     operand: Node
@@ -47,8 +47,8 @@ class Call(msgspec.Struct, eq=False):
     overloads: tuple[Any, ...] = ()
 
 
-class Listing(msgspec.Struct, eq=False):
-    """``[...]``. ``optional`` has the positions of the items with a ``?``."""
+class ListLiteral(msgspec.Struct, eq=False):
+    """A list literal, ``[...]``. ``optional`` has the positions of the items with a ``?``."""
 
     at: int
     items: list[Node]
@@ -56,38 +56,38 @@ class Listing(msgspec.Struct, eq=False):
     type: Type = ERROR
 
 
-class Entry(msgspec.Struct, eq=False):
+class MapEntry(msgspec.Struct, eq=False):
     at: int
     key: Node
     value: Node
     optional: bool = False
 
 
-class Mapping(msgspec.Struct, eq=False):
-    """``{...}``."""
+class MapLiteral(msgspec.Struct, eq=False):
+    """A map literal, ``{...}``."""
 
     at: int
-    entries: list[Entry]
+    entries: list[MapEntry]
     type: Type = ERROR
 
 
-class Field(msgspec.Struct, eq=False):
+class StructField(msgspec.Struct, eq=False):
     at: int
     name: str
     value: Node
     optional: bool = False
 
 
-class Structure(msgspec.Struct, eq=False):
-    """``Name{...}``."""
+class StructLiteral(msgspec.Struct, eq=False):
+    """An object literal, ``Name{...}``."""
 
     at: int
     name: str
-    fields: list[Field]
+    fields: list[StructField]
     type: Type = ERROR
 
 
-class Fold(msgspec.Struct, eq=False):
+class Comprehension(msgspec.Struct, eq=False):
     """A macro that goes through a list or a map, in the form that the language defines it by: for each item, while
     ``condition`` holds, ``accumulator`` becomes ``step``. ``macro`` and ``body`` are what was written.
 
@@ -111,4 +111,4 @@ class Fold(msgspec.Struct, eq=False):
     type: Type = ERROR
 
 
-Node = Literal | Name | Select | Call | Listing | Mapping | Structure | Fold
+Node = Literal | Name | Select | Call | ListLiteral | MapLiteral | StructLiteral | Comprehension

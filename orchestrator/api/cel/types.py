@@ -8,9 +8,10 @@ import msgspec
 
 
 class Type(msgspec.Struct, frozen=True):
-    """``kind`` is the category: a scalar's own name, ``list``, ``map``, ``object``, ``opaque``, ``type`` or ``param``.
+    """A CEL type.
 
-    An ``object`` has fields, which the environment knows by its name. A ``param`` stands for any type.
+    ``kind`` is the category: a scalar's own name, ``list``, ``map``, ``object``, ``opaque``, ``type`` or ``param``. An
+    ``object`` has fields, which the environment knows by its name. A ``param`` stands for any type.
     """
 
     kind: str
@@ -19,25 +20,29 @@ class Type(msgspec.Struct, frozen=True):
 
     def __str__(self) -> str:
         """The type as messages of the type checker show it."""
-        return _text(self, _SHORT)
+        return _format_type(self, _SHORT)
 
     @property
     def full_name(self) -> str:
         """The type as Kubernetes shows the type of a result."""
-        return _text(self, {})
+        return _format_type(self, {})
 
 
 _SHORT = {"google.protobuf.Timestamp": "timestamp", "google.protobuf.Duration": "duration", "null_type": "null"}
 
 
-def _text(type: Type, names: dict[str, str]) -> str:
+def _format_type(type: Type, names: dict[str, str]) -> str:
     name = names.get(type.name, type.name)
-    return f"{name}({', '.join(_text(each, names) for each in type.parameters)})" if type.parameters else name
+    return (
+        f"{name}({', '.join(_format_type(parameter, names) for parameter in type.parameters)})"
+        if type.parameters
+        else name
+    )
 
 
 DYN = Type("dyn", "dyn")
 ERROR = Type("error", "!error!")
-"""The type of an expression whose fault is reported already."""
+"""The type of an expression whose error is reported already."""
 NULL = Type("null", "null_type")
 BOOL = Type("bool", "bool")
 INT = Type("int", "int")
@@ -100,7 +105,7 @@ def map_of(key: Type, value: Type) -> Type:
     return Type("map", "map", (key, value))
 
 
-def optional(value: Type) -> Type:
+def optional_of(value: Type) -> Type:
     return Type("opaque", "optional_type", (value,))
 
 
@@ -116,7 +121,7 @@ def is_optional(type: Type) -> bool:
     return type.name == "optional_type"
 
 
-def unwrapped(type: Type) -> Type:
+def unwrap_optional_type(type: Type) -> Type:
     """The type of the value in an optional. Any other type is returned unchanged."""
     return type.parameters[0] if type.name == "optional_type" else type
 
@@ -127,12 +132,12 @@ TYPE_NAMES = {
     "map": type_of(map_of(DYN, DYN)),
     "null_type": type_of(NULL),
     "type": type_of(TYPE),
-    "optional_type": type_of(optional(DYN)),
+    "optional_type": type_of(optional_of(DYN)),
     "google.protobuf.Timestamp": type_of(TIMESTAMP),
     "google.protobuf.Duration": type_of(DURATION),
     "net.IP": type_of(IP),
     "net.CIDR": type_of(CIDR),
-    **{each.name: type_of(each) for each in (URL, QUANTITY, SEMVER, FORMAT)},
+    **{named_type.name: type_of(named_type) for named_type in (URL, QUANTITY, SEMVER, FORMAT)},
 }
 """Names in expressions that stand for types."""
 
@@ -143,16 +148,18 @@ def parse_type(text: str) -> Type:
     name, opening, rest = text.partition("(")
     if not opening:
         return NAMED[name] if name in NAMED else Type("param", name)
-    inner = [parse_type(each) for each in _split(rest[:-1])]
-    return map_of(*inner) if name == "map" else {"list": list_of, "optional": optional, "type": type_of}[name](inner[0])
+    inner = [parse_type(part) for part in _split_type_parameters(rest[:-1])]
+    return (
+        map_of(*inner) if name == "map" else {"list": list_of, "optional": optional_of, "type": type_of}[name](inner[0])
+    )
 
 
-def _split(text: str) -> list[str]:
+def _split_type_parameters(text: str) -> list[str]:
     parts, depth = [""], 0
-    for mark in text:
-        depth += (mark == "(") - (mark == ")")
-        if mark == "," and not depth:
+    for character in text:
+        depth += (character == "(") - (character == ")")
+        if character == "," and not depth:
             parts.append("")
         else:
-            parts[-1] += mark
+            parts[-1] += character
     return parts

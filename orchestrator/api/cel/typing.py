@@ -18,98 +18,106 @@ class Bindings(dict[str, Type]):
 
     def __init__(self) -> None:
         super().__init__()
-        self._before: list[tuple[str, Type | None]] = []
+        self._undo_log: list[tuple[str, Type | None]] = []
 
     def bind(self, name: str, type: Type) -> None:
-        self._before.append((name, self.get(name)))
+        self._undo_log.append((name, self.get(name)))
         self[name] = type
 
-    def mark(self) -> int:
-        return len(self._before)
+    def checkpoint(self) -> int:
+        return len(self._undo_log)
 
     def undo(self, mark: int) -> None:
         """Remove the bindings that were made after the checkpoint ``mark``."""
-        while len(self._before) > mark:
-            name, before = self._before.pop()
+        while len(self._undo_log) > mark:
+            name, before = self._undo_log.pop()
             if before is None:
                 del self[name]
             else:
                 self[name] = before
 
 
-def fits(bindings: Bindings, one: Type, other: Type) -> bool:
+def unify_types(bindings: Bindings, first: Type, second: Type) -> bool:
     """Whether the two types are compatible. Binds type parameters in ``bindings`` as far as this determines them."""
-    if one is other and not one.parameters:
+    if first is second and not first.parameters:
         return True
-    if other.kind == "param":
-        valid, bound = _substitutes(bindings, one, other)
+    if second.kind == "param":
+        valid, bound = _try_bind_parameter(bindings, first, second)
         if valid or bound:
             return valid
-    if one.kind == "param":
-        return _substitutes(bindings, other, one)[0]
-    if one.kind in ("dyn", "error") or other.kind in ("dyn", "error"):
+    if first.kind == "param":
+        return _try_bind_parameter(bindings, second, first)[0]
+    if first.kind in ("dyn", "error") or second.kind in ("dyn", "error"):
         return True
-    if one.kind == "null" or other.kind == "null":
-        return one.kind == other.kind or (other if one.kind == "null" else one).kind in _NULLABLE
-    if one.kind == "type" or one.kind != other.kind or one.name != other.name:
-        return one.kind == other.kind == "type"
-    return one.kind not in _PARAMETRIC or all_fit(bindings, one.parameters, other.parameters)
+    if first.kind == "null" or second.kind == "null":
+        return first.kind == second.kind or (second if first.kind == "null" else first).kind in _NULLABLE
+    if first.kind == "type" or first.kind != second.kind or first.name != second.name:
+        return first.kind == second.kind == "type"
+    return first.kind not in _PARAMETRIC or unify_all(bindings, first.parameters, second.parameters)
 
 
-def all_fit(bindings: Bindings, some: Sequence[Type], others: Sequence[Type]) -> bool:
-    return len(some) == len(others) and all(fits(bindings, one, other) for one, other in zip(some, others, strict=True))
+def unify_all(bindings: Bindings, types: Sequence[Type], other_types: Sequence[Type]) -> bool:
+    return len(types) == len(other_types) and all(
+        unify_types(bindings, first, second) for first, second in zip(types, other_types, strict=True)
+    )
 
 
-def _substitutes(bindings: Bindings, type: Type, parameter: Type) -> tuple[bool, bool]:
+def _try_bind_parameter(bindings: Bindings, type: Type, parameter: Type) -> tuple[bool, bool]:
     """Returns whether the type parameter can be bound to ``type``, and whether it was already bound."""
     if type == parameter:
         return True, True
-    known = bindings.get(parameter.name)
-    if known is None:
-        if _occurs(bindings, parameter, type):
+    bound_type = bindings.get(parameter.name)
+    if bound_type is None:
+        if _occurs_in(bindings, parameter, type):
             return False, False
         bindings.bind(parameter.name, type)
         return True, False
-    if type == known:
+    if type == bound_type:
         return True, True
-    if not fits(bindings, type, known):
+    if not unify_types(bindings, type, bound_type):
         return False, True
-    general = most_general(type, known)
-    if not _occurs(bindings, parameter, general):
+    general = pick_most_general(type, bound_type)
+    if not _occurs_in(bindings, parameter, general):
         bindings.bind(parameter.name, general)
     return True, True
 
 
-def _occurs(bindings: Bindings, parameter: Type, within: Type) -> bool:
+def _occurs_in(bindings: Bindings, parameter: Type, within: Type) -> bool:
     if within == parameter:
         return True
     if within.kind == "param":
-        known = bindings.get(within.name)
-        return known is not None and _occurs(bindings, parameter, known)
-    return any(_occurs(bindings, parameter, each) for each in within.parameters)
+        bound_type = bindings.get(within.name)
+        return bound_type is not None and _occurs_in(bindings, parameter, bound_type)
+    return any(_occurs_in(bindings, parameter, child) for child in within.parameters)
 
 
-def most_general(one: Type, other: Type) -> Type:
-    return one if _is_as_general(one, other) else other
+def pick_most_general(first: Type, second: Type) -> Type:
+    return first if _is_as_general(first, second) else second
 
 
-def _is_as_general(one: Type, other: Type) -> bool:
-    if one.kind in ("dyn", "param"):
+def _is_as_general(first: Type, second: Type) -> bool:
+    if first.kind in ("dyn", "param"):
         return True
-    if other.kind in ("dyn", "param") or one.kind != other.kind or one.name != other.name:
+    if second.kind in ("dyn", "param") or first.kind != second.kind or first.name != second.name:
         return False
-    if one.kind == "type":
+    if first.kind == "type":
         return True
-    return len(one.parameters) == len(other.parameters) and all(map(_is_as_general, one.parameters, other.parameters))
+    return len(first.parameters) == len(second.parameters) and all(
+        map(_is_as_general, first.parameters, second.parameters)
+    )
 
 
-def substituted(bindings: Bindings, type: Type, *, final: bool = False) -> Type:
+def substitute_parameters(bindings: Bindings, type: Type, *, final: bool = False) -> Type:
     """Replaces the type's parameters by their bindings. With ``final``, unbound parameters become ``dyn``."""
     if type.kind == "param":
-        known = bindings.get(type.name)
-        if known is not None:
-            return substituted(bindings, known, final=final)
+        bound_type = bindings.get(type.name)
+        if bound_type is not None:
+            return substitute_parameters(bindings, bound_type, final=final)
         return DYN if final else type
     if not type.parameters:
         return type
-    return Type(type.kind, type.name, tuple(substituted(bindings, each, final=final) for each in type.parameters))
+    return Type(
+        type.kind,
+        type.name,
+        tuple(substitute_parameters(bindings, parameter, final=final) for parameter in type.parameters),
+    )

@@ -28,7 +28,7 @@ from orchestrator.api.cel.types import (
     Type,
     list_of,
     map_of,
-    optional,
+    optional_of,
 )
 
 NANO = 1_000_000_000
@@ -39,19 +39,19 @@ is short, but takes very long to traverse."""
 _steps = [0]
 
 
-def spend(count: int) -> None:
+def count_steps(count: int) -> None:
     """Counts ``count`` items that are about to be traversed against ``MAX_STEPS``. Raises CostExceeded."""
     _steps[0] += count
     if _steps[0] > MAX_STEPS:
         raise CostExceeded
 
 
-def spend_text(length: int) -> None:
+def count_string_steps(length: int) -> None:
     """Counts the work of building a string of this length, which the CEL cost may not reflect. Raises CostExceeded."""
-    spend(length // 10)
+    count_steps(length // 10)
 
 
-def start_spending() -> None:
+def reset_step_count() -> None:
     """Resets the counter that ``MAX_STEPS`` limits. Called at the start of an evaluation."""
     _steps[0] = 0
 
@@ -110,78 +110,78 @@ class AssociativeList(list[Any]):
         super().__init__(items)
         self.keys = keys
 
-    def key(self, item: Any) -> Any:
+    def get_item_key(self, item: Any) -> Any:
         """The identity of a list item: its key fields in a list of type ``map``, otherwise the whole item."""
         if not self.keys:
-            return hashable(item)
-        return tuple(hashable(item.get(key)) for key in self.keys) if isinstance(item, dict) else hashable(item)
+            return to_hashable(item)
+        return tuple(to_hashable(item.get(key)) for key in self.keys) if isinstance(item, dict) else to_hashable(item)
 
-    def united(self, other: list[Any]) -> AssociativeList:
+    def merge_with(self, other: list[Any]) -> AssociativeList:
         """The items of both lists. Items of ``other`` replace items with the same key."""
-        made = {self.key(item): item for item in self}
-        made |= {self.key(item): item for item in other}
-        return AssociativeList(list(made.values()), self.keys)
+        merged = {self.get_item_key(item): item for item in self}
+        merged |= {self.get_item_key(item): item for item in other}
+        return AssociativeList(list(merged.values()), self.keys)
 
 
-def hashable(value: Any) -> Any:
+def to_hashable(value: Any) -> Any:
     """A hashable form of a JSON value: equal values have equal forms."""
     if isinstance(value, list):
-        spend(len(value))
-        return ("list", *map(hashable, value))
+        count_steps(len(value))
+        return ("list", *map(to_hashable, value))
     if isinstance(value, dict):
-        spend(len(value))
-        return frozenset((hashable(key), hashable(item)) for key, item in value.items())
+        count_steps(len(value))
+        return frozenset((to_hashable(key), to_hashable(item)) for key, item in value.items())
     return (value,) if isinstance(value, bool) else value
 
 
-def equal(left: Any, right: Any) -> bool:
+def are_equal(left: Any, right: Any) -> bool:
     """Numbers of different types are equal if they have the same value."""
     if left is right:
         return bool(left == left)  # NaN does not equal itself
     if isinstance(left, list):
-        return isinstance(right, list) and _equal_lists(left, right)
+        return isinstance(right, list) and _are_lists_equal(left, right)
     if isinstance(left, dict):
-        return isinstance(right, dict) and _equal_maps(left, right)
+        return isinstance(right, dict) and _are_maps_equal(left, right)
     if isinstance(left, bool) or isinstance(right, bool):
         return False  # equal bools are identical, so they were handled above
     if isinstance(left, Optional):
         both = isinstance(right, Optional) and left is not NOTHING and right is not NOTHING
-        return both and equal(left.value, right.value)
+        return both and are_equal(left.value, right.value)
     if isinstance(left, Type) and isinstance(right, Type):
         return left.name == right.name
     return bool(left == right)
 
 
-def _equal_maps(left: dict[Any, Any], right: dict[Any, Any]) -> bool:
+def _are_maps_equal(left: dict[Any, Any], right: dict[Any, Any]) -> bool:
     if len(left) != len(right):
         return False
-    spend(len(left))
+    count_steps(len(left))
     for key, item in left.items():
         if key not in right:
             return False
         other = right[key]
-        if item != other if type(item) is str else not equal(item, other):
+        if item != other if type(item) is str else not are_equal(item, other):
             return False
     return True
 
 
-def _equal_lists(left: list[Any], right: list[Any]) -> bool:
+def _are_lists_equal(left: list[Any], right: list[Any]) -> bool:
     if len(left) != len(right):
         return False
-    spend(len(left))
+    count_steps(len(left))
     if not isinstance(left, AssociativeList):
-        return all(map(equal, left, right))
-    items = {left.key(item): item for item in left}
-    found = {left.key(item): item for item in right}
-    return items.keys() == found.keys() and all(equal(item, found[key]) for key, item in items.items())
+        return all(map(are_equal, left, right))
+    items = {left.get_item_key(item): item for item in left}
+    right_items = {left.get_item_key(item): item for item in right}
+    return items.keys() == right_items.keys() and all(are_equal(item, right_items[key]) for key, item in items.items())
 
 
 def contains(items: Any, value: Any) -> bool:
     """The operator ``in`` for lists."""
-    spend(len(items))
+    count_steps(len(items))
     if type(value) is str:
         return value in items
-    return any(equal(item, value) for item in items)
+    return any(are_equal(item, value) for item in items)
 
 
 TYPES: dict[type, Type] = {
@@ -198,7 +198,7 @@ TYPES: dict[type, Type] = {
     Timestamp: TIMESTAMP,
     Duration: DURATION,
     Type: TYPE,
-    Optional: optional(DYN),
+    Optional: optional_of(DYN),
     IPv4Address: IP,
     IPv6Address: IP,
     IPv4Interface: CIDR,
@@ -211,10 +211,10 @@ def runtime_type(value: Any) -> Type:
     return TYPES.get(type(value), DYN)
 
 
-def size(value: Any) -> int:
+def measure_size(value: Any) -> int:
     """What the cost of an operation depends on: the length of a text, list or map; 1 for every other value."""
     if isinstance(value, (str, list, dict, bytes)):
         return len(value)
     if isinstance(value, Optional) and value is not NOTHING:
-        return size(value.value)
+        return measure_size(value.value)
     return 1

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required
-from orchestrator.apimachinery.names import dns_subdomain
-from orchestrator.apimachinery.quantity import compare
+from orchestrator.apimachinery.names import check_dns_subdomain
+from orchestrator.apimachinery.quantity import compare_quantities
 from orchestrator.apimachinery.selectors import validate_label_selector
 
 ACCESS_MODES = ("ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod")
 
 
-def check_modes(modes: list[str], path: Path, missing: str = "") -> list[FieldError]:
+def validate_access_modes(modes: list[str], path: Path, missing: str = "") -> list[FieldError]:
     if not modes:
         return [required(path, missing)]
     errors = [not_supported(path, mode, ACCESS_MODES) for mode in modes if mode not in ACCESS_MODES]
@@ -20,41 +20,51 @@ def check_modes(modes: list[str], path: Path, missing: str = "") -> list[FieldEr
     return errors
 
 
-def check_data_sources(spec: Object, path: Path) -> list[FieldError]:
+def validate_data_sources(spec: Object, path: Path) -> list[FieldError]:
     sources = {key: spec[key] for key in ("dataSource", "dataSourceRef") if spec.get(key) is not None}
-    errors = [error for key, source in sources.items() for error in _source_errors(source, path.child(key))]
-    if len({(each.get("apiGroup"), each.get("kind"), each.get("name")) for each in sources.values()}) > 1:
+    errors = [error for key, source in sources.items() for error in _validate_data_source(source, path.child(key))]
+    if (
+        len(
+            {
+                (data_source.get("apiGroup"), data_source.get("kind"), data_source.get("name"))
+                for data_source in sources.values()
+            }
+        )
+        > 1
+    ):
         errors.append(invalid(path, {}, "must match dataSourceRef"))
     return errors
 
 
-def _source_errors(source: Object, path: Path) -> list[FieldError]:
+def _validate_data_source(source: Object, path: Path) -> list[FieldError]:
     errors = [required(path.child(key)) for key in ("name", "kind") if not source.get(key)]
     group, kind = source.get("apiGroup"), source.get("kind") or ""
     if group:
-        errors.extend(invalid(path.child("apiGroup"), group, text) for text in dns_subdomain(group))
+        errors.extend(invalid(path.child("apiGroup"), group, text) for text in check_dns_subdomain(group))
     elif kind != "PersistentVolumeClaim":
         errors.append(invalid(path, kind, "must be 'PersistentVolumeClaim' when referencing the default apiGroup"))
     return errors
 
 
-def check_claim_spec(spec: Object, path: Path) -> list[FieldError]:
+def validate_claim_spec(spec: Object, path: Path) -> list[FieldError]:
     errors = validate_label_selector(spec.get("selector"), path.child("selector"))
     modes = spec.get("accessModes") or []
-    found = check_modes(modes, path.child("accessModes"), "at least 1 access mode is required")
-    errors = found + errors if not modes else errors + found
+    mode_errors = validate_access_modes(modes, path.child("accessModes"), "at least 1 access mode is required")
+    errors = mode_errors + errors if not modes else errors + mode_errors
     requests = (spec.get("resources") or {}).get("requests") or {}
     size = requests.get("storage")
     if size is None:
         errors.append(required(path.child("resources").key("storage")))
-    elif compare(size, "0") <= 0:
+    elif compare_quantities(size, "0") <= 0:
         errors.append(invalid(path.child("resources").key("storage"), size, "must be greater than zero"))
     name = spec.get("storageClassName")
     if name:
-        errors.extend(invalid(path.child("storageClassName"), name, text) for text in dns_subdomain(name))
+        errors.extend(invalid(path.child("storageClassName"), name, text) for text in check_dns_subdomain(name))
     if spec.get("volumeMode") not in (None, "Block", "Filesystem"):
         errors.append(not_supported(path.child("volumeMode"), spec["volumeMode"], ("Block", "Filesystem")))
     name = spec.get("volumeAttributesClassName")
     if name:
-        errors.extend(invalid(path.child("volumeAttributesClassName"), name, text) for text in dns_subdomain(name))
+        errors.extend(
+            invalid(path.child("volumeAttributesClassName"), name, text) for text in check_dns_subdomain(name)
+        )
     return errors

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.api.cells import columns, name_of
+from orchestrator.api.cells import name_of, parse_columns
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 
 
-def _row(obj: Object, now: float) -> list[Any]:
+def _build_component_status_row(obj: Object, now: float) -> list[Any]:
     health = conditions.find(obj.get("conditions") or (), "Healthy")
     if health is None:
         return [name_of(obj), "Unknown", "", ""]
@@ -23,7 +23,7 @@ RULES = (
         group="",
         kind="ComponentStatus",
         namespaced=False,
-        columns=columns("Name", "Status", "Message", "Error"),
-        row=_row,
+        columns=parse_columns("Name", "Status", "Message", "Error"),
+        row=_build_component_status_row,
     ),
 )

@@ -6,13 +6,13 @@ import base64
 import json
 from typing import Any
 
-from orchestrator.api.cells import age_of, columns, name_and_age, name_of
+from orchestrator.api.cells import build_name_age_row, format_object_age, name_of, parse_columns
 from orchestrator.api.kind_warnings import UpdateWarningRules
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, forbidden, immutable, invalid, required, too_long
-from orchestrator.apimachinery.meta import dns_subdomain
-from orchestrator.apimachinery.names import config_key
+from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, required, too_long, validate_immutable
+from orchestrator.apimachinery.meta import check_dns_subdomain
+from orchestrator.apimachinery.names import check_config_key
 
 MAX_DATA_BYTES = 1024 * 1024
 _DATA = Path("data")
@@ -27,7 +27,7 @@ _REQUIRED_KEYS = {
 }
 
 
-def default_secret(obj: Object) -> None:
+def set_secret_defaults(obj: Object) -> None:
     if not obj.get("type"):
         obj["type"] = "Opaque"
     plain = obj.pop("stringData", None)
@@ -36,29 +36,29 @@ def default_secret(obj: Object) -> None:
         data.update({key: base64.b64encode(value.encode()).decode() for key, value in plain.items()})
 
 
-def _check_keys(data: Object | None, path: Path) -> list[FieldError]:
-    return [invalid(path.key(key), key, text) for key in data or () for text in config_key(key)]
+def _validate_data_keys(data: Object | None, path: Path) -> list[FieldError]:
+    return [invalid(path.key(key), key, text) for key in data or () for text in check_config_key(key)]
 
 
-def check_config_map(obj: Object) -> list[FieldError]:
+def validate_config_map(obj: Object) -> list[FieldError]:
     data, binary = obj.get("data") or {}, obj.get("binaryData") or {}
-    errors = _check_keys(data, _DATA) + _check_keys(binary, Path("binaryData"))
+    errors = _validate_data_keys(data, _DATA) + _validate_data_keys(binary, Path("binaryData"))
     for key in data.keys() & binary.keys():
         errors.append(invalid(_DATA.key(key), key, "duplicate of key present in binaryData"))
-    size = sum(len(value.encode()) for value in data.values()) + sum(map(_decoded_size, binary.values()))
+    size = sum(len(value.encode()) for value in data.values()) + sum(map(_compute_decoded_size, binary.values()))
     if size > MAX_DATA_BYTES:
         errors.append(too_long(Path("[]"), MAX_DATA_BYTES))
     return errors
 
 
-def _decoded_size(text: str) -> int:
+def _compute_decoded_size(text: str) -> int:
     return len(text) * 3 // 4 - text[-2:].count("=")
 
 
-def check_secret(obj: Object) -> list[FieldError]:
+def validate_secret(obj: Object) -> list[FieldError]:
     data = obj.get("data") or {}
-    errors = _check_keys(data, _DATA)
-    if sum(map(_decoded_size, data.values())) > MAX_DATA_BYTES:
+    errors = _validate_data_keys(data, _DATA)
+    if sum(map(_compute_decoded_size, data.values())) > MAX_DATA_BYTES:
         errors.append(too_long(_DATA, MAX_DATA_BYTES))
     kind = obj.get("type")
     errors.extend(required(_DATA.key(key)) for key in _REQUIRED_KEYS.get(kind or "", ()) if key not in data)
@@ -72,18 +72,18 @@ def check_secret(obj: Object) -> list[FieldError]:
     return errors
 
 
-def _check_credentials(obj: Object) -> list[FieldError]:
-    """Validates the values that the type of a Secret requires. `check_secret` reports those that are missing."""
+def _validate_credentials(obj: Object) -> list[FieldError]:
+    """Validates the values that the type of a Secret requires. `validate_secret` reports those that are missing."""
     kind, data = obj.get("type") or "", obj.get("data") or {}
     if kind == "kubernetes.io/ssh-auth" and data.get(_SSH_KEY) == "":
         return [required(_DATA.key(_SSH_KEY))]
     key = _DOCKER_KEYS.get(kind)
-    if key is not None and key in data and (fault := _json_object_fault(base64.b64decode(data[key]))):
-        return [invalid(_DATA.key(key), "<secret contents redacted>", fault)]
+    if key is not None and key in data and (message := _find_json_object_error(base64.b64decode(data[key]))):
+        return [invalid(_DATA.key(key), "<secret contents redacted>", message)]
     return []
 
 
-def _json_object_fault(raw: bytes) -> str:
+def _find_json_object_error(raw: bytes) -> str:
     """Why the bytes are no JSON object or null; "" if they are. All syntax errors get one of three of Go's messages."""
     text = raw.decode(errors="replace")
     try:
@@ -93,13 +93,13 @@ def _json_object_fault(raw: bytes) -> str:
     except json.JSONDecodeError as error:
         if error.pos >= len(text) or error.msg.startswith("Unterminated"):
             return "unexpected end of JSON input"
-        place = "after top-level value" if error.msg == "Extra data" else "looking for beginning of value"
-        return f"invalid character {text[error.pos]!r} {place}"
+        context = "after top-level value" if error.msg == "Extra data" else "looking for beginning of value"
+        return f"invalid character {text[error.pos]!r} {context}"
     name = _JSON_TYPES.get(type(value))
     return f"json: cannot unmarshal {name} into Go value of type map[string]interface {{}}" if name else ""
 
 
-def _check_immutable(new: Object, old: Object) -> list[FieldError]:
+def _validate_immutable_data(new: Object, old: Object) -> list[FieldError]:
     if not old.get("immutable"):
         return []
     errors: list[FieldError] = []
@@ -111,33 +111,33 @@ def _check_immutable(new: Object, old: Object) -> list[FieldError]:
     return errors
 
 
-def _check_secret_update(new: Object, old: Object) -> list[FieldError]:
-    errors = immutable("type", new.get("type"), old.get("type")) + _check_immutable(new, old)
+def _validate_secret_update(new: Object, old: Object) -> list[FieldError]:
+    errors = validate_immutable("type", new.get("type"), old.get("type")) + _validate_immutable_data(new, old)
     unchanged = (new.get("type"), new.get("data")) == (old.get("type"), old.get("data"))
-    return errors if unchanged else errors + _check_credentials(new)
+    return errors if unchanged else errors + _validate_credentials(new)
 
 
-def _update_secret(new: Object, old: Object) -> None:
+def _inherit_secret_type(new: Object, old: Object) -> None:
     if not new.get("type"):
         new["type"] = old.get("type")
 
 
-def _config_map_row(obj: Object, now: float) -> list[Any]:
-    return [name_of(obj), len(obj.get("data") or ()) + len(obj.get("binaryData") or ()), age_of(obj, now)]
+def _build_config_map_row(obj: Object, now: float) -> list[Any]:
+    return [name_of(obj), len(obj.get("data") or ()) + len(obj.get("binaryData") or ()), format_object_age(obj, now)]
 
 
-def _secret_row(obj: Object, now: float) -> list[Any]:
-    return [name_of(obj), obj.get("type", ""), len(obj.get("data") or ()), age_of(obj, now)]
+def _build_secret_row(obj: Object, now: float) -> list[Any]:
+    return [name_of(obj), obj.get("type", ""), len(obj.get("data") or ()), format_object_age(obj, now)]
 
 
-def _keep_secret_names(obj: Object) -> None:
+def _strip_secret_references(obj: Object) -> None:
     """Removes everything but the name from the references to Secrets."""
     for secret in obj.get("secrets") or ():
         for key in [key for key in secret if key != "name"]:
             del secret[key]
 
 
-def _account_warnings(new: Object, old: Object | None = None) -> list[str]:
+def _collect_service_account_warnings(new: Object, old: Object | None = None) -> list[str]:
     key = "kubernetes.io/enforce-mountable-secrets"
     if key not in (new["metadata"].get("annotations") or ()) or (
         old and key in (old["metadata"].get("annotations") or ())
@@ -151,32 +151,32 @@ RULES = (
     Rules(
         group="",
         kind="ConfigMap",
-        check=check_config_map,
-        check_update=_check_immutable,
-        columns=columns("Name", "Data", "Age"),
-        row=_config_map_row,
+        check=validate_config_map,
+        check_update=_validate_immutable_data,
+        columns=parse_columns("Name", "Data", "Age"),
+        row=_build_config_map_row,
     ),
     Rules(
         group="",
         kind="Secret",
-        default=default_secret,
-        update=_update_secret,
-        check=check_secret,
-        check_new=_check_credentials,
-        check_update=_check_secret_update,
+        default=set_secret_defaults,
+        update=_inherit_secret_type,
+        check=validate_secret,
+        check_new=_validate_credentials,
+        check_update=_validate_secret_update,
         own_fields=lambda obj: {"type": obj.get("type") or ""},
-        columns=columns("Name", "Type", "Data", "Age"),
-        row=_secret_row,
+        columns=parse_columns("Name", "Type", "Data", "Age"),
+        row=_build_secret_row,
     ),
     UpdateWarningRules(
         group="",
         kind="ServiceAccount",
-        warn=_account_warnings,
-        warn_update=_account_warnings,
-        create=_keep_secret_names,
-        update=lambda new, old: _keep_secret_names(new),
-        name_rule=dns_subdomain,
-        columns=columns("Name", "Age"),
-        row=name_and_age,
+        warn=_collect_service_account_warnings,
+        warn_update=_collect_service_account_warnings,
+        create=_strip_secret_references,
+        update=lambda new, old: _strip_secret_references(new),
+        name_rule=check_dns_subdomain,
+        columns=parse_columns("Name", "Age"),
+        row=build_name_age_row,
     ),
 )

@@ -6,10 +6,10 @@ from collections.abc import Collection
 from typing import Any, NamedTuple
 
 from orchestrator.api.core.environment_validation import validate_env, validate_env_from
-from orchestrator.api.core.local_paths import descending_path
+from orchestrator.api.core.local_paths import validate_descending_path
 from orchestrator.api.core.resource_validation import validate_resize_policy, validate_resources
 from orchestrator.api.core.restart_validation import validate_restart
-from orchestrator.api.core.security_validation import validate_security
+from orchestrator.api.core.security_validation import validate_container_security
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
@@ -22,10 +22,10 @@ from orchestrator.apimachinery.field import (
     required,
 )
 from orchestrator.apimachinery.names import (
-    dns_label,
-    header_name,
-    port_name,
-    port_number,
+    check_dns_label,
+    check_header_name,
+    check_port_name,
+    check_port_number,
 )
 
 PULL_POLICIES = ("Always", "IfNotPresent", "Never")
@@ -40,7 +40,7 @@ _RECURSIVE = ("Disabled", "Enabled", "IfPossible")
 _NEGATIVE = "must be greater than or equal to 0"
 
 
-class _Pod(NamedTuple):
+class _PodContext(NamedTuple):
     """The parts of a pod that the validation of its containers needs."""
 
     spec: Object
@@ -52,45 +52,45 @@ class _Pod(NamedTuple):
 def validate_containers(spec: Object, volumes: dict[str, Object], path: Path) -> list[FieldError]:
     """Validates all containers of a pod spec. ``volumes``: the pod's volumes by name."""
     errors: list[FieldError] = []
-    claims = [each.get("name") or "" for each in spec.get("resourceClaims") or ()]
-    pod = _Pod(spec, volumes, claims, spec.get("terminationGracePeriodSeconds"))
+    claims = [claim.get("name") or "" for claim in spec.get("resourceClaims") or ()]
+    pod = _PodContext(spec, volumes, claims, spec.get("terminationGracePeriodSeconds"))
     containers = spec.get("containers")
     if not containers:
         errors.append(required(path.child("containers")))
     seen: set[str] = set()
     ports: set[str] = set()
     for position, container in enumerate(containers or ()):
-        place = path.child("containers").index(position)
-        _validate_common(container, pod, place, errors)
-        _validate_name_once(container, seen, place, errors)
-        _validate_long_running(container, pod, place, errors)
+        container_path = path.child("containers").index(position)
+        _validate_common_fields(container, pod, container_path, errors)
+        _validate_unique_name(container, seen, container_path, errors)
+        _validate_hooks_and_probes(container, pod, container_path, errors)
         if "restartPolicy" in container or "restartPolicyRules" in container:
-            errors.extend(validate_restart(container, place))
-        _validate_host_ports(container, ports, place, errors)
+            errors.extend(validate_restart(container, container_path))
+        _validate_host_ports(container, ports, container_path, errors)
     for position, container in enumerate(spec.get("initContainers") or ()):
-        place = path.child("initContainers").index(position)
-        _validate_common(container, pod, place, errors)
+        container_path = path.child("initContainers").index(position)
+        _validate_common_fields(container, pod, container_path, errors)
         if "restartPolicy" in container or "restartPolicyRules" in container:
-            errors.extend(validate_restart(container, place))
-        _validate_name_once(container, seen, place, errors)
-        _validate_init(container, pod, place, errors)
+            errors.extend(validate_restart(container, container_path))
+        _validate_unique_name(container, seen, container_path, errors)
+        _validate_init_container(container, pod, container_path, errors)
     for position, container in enumerate(spec.get("ephemeralContainers") or ()):
-        place = path.child("ephemeralContainers").index(position)
-        _validate_common(container, pod, place, errors)
-        _validate_name_once(container, seen, place, errors)
-        _validate_ephemeral(container, place, errors)
+        container_path = path.child("ephemeralContainers").index(position)
+        _validate_common_fields(container, pod, container_path, errors)
+        _validate_unique_name(container, seen, container_path, errors)
+        _validate_ephemeral_container(container, container_path, errors)
         target = container.get("targetContainerName")
         if target and all(target != other.get("name") for other in containers or ()):
-            errors.append(not_found(place.child("targetContainerName"), target))
+            errors.append(not_found(container_path.child("targetContainerName"), target))
     return errors
 
 
-def _validate_common(container: Object, pod: _Pod, path: Path, errors: list[FieldError]) -> None:
+def _validate_common_fields(container: Object, pod: _PodContext, path: Path, errors: list[FieldError]) -> None:
     name = container.get("name")
     if not name:
         errors.append(required(path.child("name")))
-    elif texts := dns_label(name):
-        errors.extend(invalid(path.child("name"), name, text) for text in texts)
+    elif messages := check_dns_label(name):
+        errors.extend(invalid(path.child("name"), name, text) for text in messages)
     if not container.get("image"):
         errors.append(required(path.child("image")))
     policy = container.get("terminationMessagePolicy")
@@ -107,7 +107,7 @@ def _validate_common(container: Object, pod: _Pod, path: Path, errors: list[Fiel
     if devices := container.get("volumeDevices"):
         _validate_devices(devices, pod.volumes, path.child("volumeDevices"), errors)
     if container.get("imagePullPolicy") not in PULL_POLICIES:
-        errors.append(_pull_policy_error(container, path))
+        errors.append(_build_pull_policy_error(container, path))
     if resources := container.get("resources"):
         errors.extend(validate_resources(resources, path.child("resources"), pod.claims))
     if policies := container.get("resizePolicy"):
@@ -115,23 +115,23 @@ def _validate_common(container: Object, pod: _Pod, path: Path, errors: list[Fiel
         errors.extend(validate_resize_policy(policies, path.child("resizePolicy"), restart))
     if security := container.get("securityContext"):
         shares_users = pod.spec.get("hostUsers") is not False
-        errors.extend(validate_security(security, path.child("securityContext"), shares_users=shares_users))
+        errors.extend(validate_container_security(security, path.child("securityContext"), shares_users=shares_users))
 
 
-def _pull_policy_error(container: Object, path: Path) -> FieldError:
+def _build_pull_policy_error(container: Object, path: Path) -> FieldError:
     policy = container.get("imagePullPolicy")
-    place = path.child("imagePullPolicy")
-    return not_supported(place, policy, PULL_POLICIES) if policy else required(place)
+    policy_path = path.child("imagePullPolicy")
+    return not_supported(policy_path, policy, PULL_POLICIES) if policy else required(policy_path)
 
 
-def _validate_name_once(container: Object, seen: set[str], path: Path, errors: list[FieldError]) -> None:
+def _validate_unique_name(container: Object, seen: set[str], path: Path, errors: list[FieldError]) -> None:
     name = container.get("name") or ""
     if name in seen:
         errors.append(duplicate(path.child("name"), name))
     seen.add(name)
 
 
-def _validate_long_running(container: Object, pod: _Pod, path: Path, errors: list[FieldError]) -> None:
+def _validate_hooks_and_probes(container: Object, pod: _PodContext, path: Path, errors: list[FieldError]) -> None:
     """Validates hooks and probes, which only long-running containers can have."""
     if lifecycle := container.get("lifecycle"):
         _validate_lifecycle(lifecycle, pod, path.child("lifecycle"), errors)
@@ -141,29 +141,29 @@ def _validate_long_running(container: Object, pod: _Pod, path: Path, errors: lis
             _validate_probe(probe, key, pod.grace, path.child(key), errors)
 
 
-def _validate_lifecycle(lifecycle: Object, pod: _Pod, path: Path, errors: list[FieldError]) -> None:
+def _validate_lifecycle(lifecycle: Object, pod: _PodContext, path: Path, errors: list[FieldError]) -> None:
     for key in ("postStart", "preStop"):
         if key in lifecycle:
             _validate_handler(lifecycle[key], pod.grace, path.child(key), errors)
 
 
-def _validate_init(container: Object, pod: _Pod, path: Path, errors: list[FieldError]) -> None:
+def _validate_init_container(container: Object, pod: _PodContext, path: Path, errors: list[FieldError]) -> None:
     policy = container.get("restartPolicy")
     if policy == "Always":
-        _validate_long_running(container, pod, path, errors)
+        _validate_hooks_and_probes(container, pod, path, errors)
         return
-    for position, each in enumerate(container.get("resizePolicy") or ()):
-        if each.get("restartPolicy") == "RestartContainer":
+    for position, resize_policy in enumerate(container.get("resizePolicy") or ()):
+        if resize_policy.get("restartPolicy") == "RestartContainer":
             text = "must not be set to 'RestartContainer' for non-sidecar initContainers"
-            place = path.child("resizePolicy").index(position).child("restartPolicy")
-            errors.append(invalid(place, "RestartContainer", text))
+            policy_path = path.child("resizePolicy").index(position).child("restartPolicy")
+            errors.append(invalid(policy_path, "RestartContainer", text))
     for key in ("lifecycle", *_PROBES):
         if container.get(key) is not None:
             text = "may not be set for init containers without restartPolicy=Always"
             errors.append(forbidden(path.child(key), text))
 
 
-def _validate_ephemeral(container: Object, path: Path, errors: list[FieldError]) -> None:
+def _validate_ephemeral_container(container: Object, path: Path, errors: list[FieldError]) -> None:
     for key in ("ports", "livenessProbe", "readinessProbe", "startupProbe", "lifecycle", "resizePolicy"):
         if container.get(key):
             errors.append(forbidden(path.child(key), "cannot be set for an Ephemeral Container"))
@@ -176,22 +176,22 @@ def _validate_ports(ports: list[Object], path: Path, errors: list[FieldError]) -
     for position, port in enumerate(ports):
         name, number = port.get("name"), port.get("containerPort")
         if name:
-            if texts := port_name(name):
-                errors.extend(invalid(path.index(position).child("name"), name, text) for text in texts)
+            if messages := check_port_name(name):
+                errors.extend(invalid(path.index(position).child("name"), name, text) for text in messages)
             elif name in names:
                 errors.append(duplicate(path.index(position).child("name"), name))
             names.add(name)
         if not number:
             errors.append(required(path.index(position).child("containerPort")))
         elif not 0 < number < 65536:
-            place = path.index(position).child("containerPort")
-            errors.extend(invalid(place, number, text) for text in port_number(number))
+            field_path = path.index(position).child("containerPort")
+            errors.extend(invalid(field_path, number, text) for text in check_port_number(number))
         if port.get("hostPort"):
-            place = path.index(position).child("hostPort")
-            errors.extend(invalid(place, port["hostPort"], text) for text in port_number(port["hostPort"]))
+            field_path = path.index(position).child("hostPort")
+            errors.extend(invalid(field_path, port["hostPort"], text) for text in check_port_number(port["hostPort"]))
         if port.get("protocol") not in PROTOCOLS:
-            place = path.index(position).child("protocol")
-            errors.append(not_supported(place, port.get("protocol"), PROTOCOLS))
+            field_path = path.index(position).child("protocol")
+            errors.append(not_supported(field_path, port.get("protocol"), PROTOCOLS))
 
 
 def _validate_host_ports(container: Object, seen: set[str], path: Path, errors: list[FieldError]) -> None:
@@ -222,10 +222,10 @@ def _validate_mounts(
             errors.append(invalid(path.index(position).child("mountPath"), target or "", "must be unique"))
         targets.add(target or "")
         for device in devices:
-            _validate_overlap(mount, device, path.index(position), errors)
+            _validate_mount_device_overlap(mount, device, path.index(position), errors)
         for key in ("subPath", "subPathExpr"):
             if mount.get(key):
-                errors.extend(descending_path(mount[key], path.child(key)))
+                errors.extend(validate_descending_path(mount[key], path.child(key)))
         if mount.get("subPath") and mount.get("subPathExpr"):
             text = "subPathExpr and subPath are mutually exclusive"
             errors.append(invalid(path.index(position).child("subPathExpr"), mount["subPathExpr"], text))
@@ -233,7 +233,7 @@ def _validate_mounts(
             _validate_propagation(mount, container, path, errors)
 
 
-def _validate_overlap(mount: Object, device: Object, path: Path, errors: list[FieldError]) -> None:
+def _validate_mount_device_overlap(mount: Object, device: Object, path: Path, errors: list[FieldError]) -> None:
     if mount.get("name") == device.get("name"):
         errors.append(invalid(path.child("name"), mount.get("name"), "must not already exist in volumeDevices"))
     if mount.get("mountPath") == device.get("devicePath"):
@@ -242,21 +242,23 @@ def _validate_overlap(mount: Object, device: Object, path: Path, errors: list[Fi
 
 
 def _validate_propagation(mount: Object, container: Object, path: Path, errors: list[FieldError]) -> None:
-    spread, recursive = mount.get("mountPropagation"), mount.get("recursiveReadOnly")
-    place = path.child("mountPropagation")
-    if spread is not None and spread not in _PROPAGATIONS:
-        errors.append(not_supported(place, spread, _PROPAGATIONS))
-    if spread == "Bidirectional" and not (container.get("securityContext") or {}).get("privileged"):
-        errors.append(forbidden(place, "Bidirectional mount propagation is available only to privileged containers"))
-    place = path.child("recursiveReadOnly")
+    propagation, recursive = mount.get("mountPropagation"), mount.get("recursiveReadOnly")
+    field_path = path.child("mountPropagation")
+    if propagation is not None and propagation not in _PROPAGATIONS:
+        errors.append(not_supported(field_path, propagation, _PROPAGATIONS))
+    if propagation == "Bidirectional" and not (container.get("securityContext") or {}).get("privileged"):
+        errors.append(
+            forbidden(field_path, "Bidirectional mount propagation is available only to privileged containers")
+        )
+    field_path = path.child("recursiveReadOnly")
     if recursive not in (None, *_RECURSIVE):
-        errors.append(not_supported(place, recursive, _RECURSIVE))
+        errors.append(not_supported(field_path, recursive, _RECURSIVE))
     elif recursive not in (None, "Disabled"):
         if not mount.get("readOnly"):
-            errors.append(forbidden(place, "may only be specified when readOnly is true"))
-        if spread not in (None, "None"):
+            errors.append(forbidden(field_path, "may only be specified when readOnly is true"))
+        if propagation not in (None, "None"):
             text = "may only be specified when mountPropagation is None or not specified"
-            errors.append(forbidden(place, text))
+            errors.append(forbidden(field_path, text))
 
 
 def _validate_devices(devices: list[Object], volumes: dict[str, Object], path: Path, errors: list[FieldError]) -> None:
@@ -294,35 +296,35 @@ def _validate_handler(handler: Object, grace: int | None, path: Path, errors: li
         errors.append(required(path, "must specify a handler type"))
         return
     errors.extend(forbidden(path.child(key), "may not specify more than 1 handler type") for key in kinds[1:])
-    content, place = handler[kinds[0]], path.child(kinds[0])
+    content, action_path = handler[kinds[0]], path.child(kinds[0])
     if kinds[0] == "exec":
         if not content.get("command"):
-            errors.append(required(place.child("command")))
+            errors.append(required(action_path.child("command")))
     elif kinds[0] == "httpGet":
-        _validate_http(content, place, errors)
+        _validate_http_get(content, action_path, errors)
     elif kinds[0] == "tcpSocket":
-        errors.extend(port_or_name(content.get("port"), place.child("port")))
+        errors.extend(validate_port_number_or_name(content.get("port"), action_path.child("port")))
     elif kinds[0] == "grpc":
         port = content.get("port") or 0
-        errors.extend(invalid(place.child("port"), port, text) for text in port_number(port))
+        errors.extend(invalid(action_path.child("port"), port, text) for text in check_port_number(port))
     elif kinds[0] == "sleep" and grace is not None and not 0 <= (content.get("seconds") or 0) <= grace:
         text = f"must be non-negative and less than terminationGracePeriodSeconds ({grace})"
-        errors.append(invalid(place, content["seconds"], text))
+        errors.append(invalid(action_path, content["seconds"], text))
 
 
-def _validate_http(action: Object, path: Path, errors: list[FieldError]) -> None:
+def _validate_http_get(action: Object, path: Path, errors: list[FieldError]) -> None:
     if not action.get("path"):
         errors.append(required(path.child("path")))
-    errors.extend(port_or_name(action.get("port"), path.child("port")))
+    errors.extend(validate_port_number_or_name(action.get("port"), path.child("port")))
     if action.get("scheme") not in _SCHEMES:
         errors.append(not_supported(path.child("scheme"), action.get("scheme"), _SCHEMES))
     for header in action.get("httpHeaders") or ():
         name = header.get("name") or ""
-        errors.extend(invalid(path.child("httpHeaders"), name, text) for text in header_name(name))
+        errors.extend(invalid(path.child("httpHeaders"), name, text) for text in check_header_name(name))
 
 
-def port_or_name(port: Any, path: Path) -> list[FieldError]:
+def validate_port_number_or_name(port: Any, path: Path) -> list[FieldError]:
     """Validates a port number, or the name of a container port."""
     if isinstance(port, str):
-        return [invalid(path, port, text) for text in port_name(port)]
-    return [invalid(path, port or 0, text) for text in port_number(port or 0)]
+        return [invalid(path, port, text) for text in check_port_name(port)]
+    return [invalid(path, port or 0, text) for text in check_port_number(port or 0)]

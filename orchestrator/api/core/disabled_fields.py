@@ -9,80 +9,80 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
-from orchestrator.apimachinery.copying import deep
+from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.encoded import Object
 
-_OF_SPEC = ("schedulingGroup", "evictionResponders")
+_DISABLED_SPEC_FIELDS = ("schedulingGroup", "evictionResponders")
 _LISTS = ("initContainers", "containers", "ephemeralContainers")
 _PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
 _FILES = frozenset(("configMap", "secret", "downwardAPI", "projected"))
 
-Place = tuple[Object, str]
+FieldLocation = tuple[Object, str]
 """A dict and one of its keys."""
 
 
 @dataclass(frozen=True, slots=True)
 class DisabledFields:
-    """The hooks ``create`` and ``update`` of a kind that has a pod spec at ``keys``."""
+    """Drops disabled fields: the hooks ``create`` and ``update`` of a kind that has a pod spec at ``keys``."""
 
     keys: tuple[str, ...]
 
-    def create(self, obj: Object) -> None:
-        self._drop(obj, kept=())
+    def drop_on_create(self, obj: Object) -> None:
+        self._drop_fields(obj, retained=())
 
-    def update(self, new: Object, old: Object) -> None:
-        before = self._spec(old)
-        if self._spec(new) != before:
-            self._drop(new, kept={key for _, key in _places(before)})
+    def drop_on_update(self, new: Object, old: Object) -> None:
+        before = self._get_pod_spec(old)
+        if self._get_pod_spec(new) != before:
+            self._drop_fields(new, retained={key for _, key in _find_disabled_fields(before)})
 
-    def _spec(self, obj: Object) -> Object:
+    def _get_pod_spec(self, obj: Object) -> Object:
         for key in self.keys:
             obj = obj.get(key) or {}
         return obj
 
-    def _drop(self, obj: Object, kept: Collection[str]) -> None:
-        if not _places(self._spec(obj)):
+    def _drop_fields(self, obj: Object, retained: Collection[str]) -> None:
+        if not _find_disabled_fields(self._get_pod_spec(obj)):
             return
-        obj[self.keys[0]] = deep(obj[self.keys[0]])  # it may share parts with the stored object
-        for holder, key in _places(self._spec(obj)):
-            if key not in kept:
+        obj[self.keys[0]] = deep_copy(obj[self.keys[0]])  # it may share parts with the stored object
+        for holder, key in _find_disabled_fields(self._get_pod_spec(obj)):
+            if key not in retained:
                 del holder[key]
 
 
-OF_POD = DisabledFields(("spec",))
-OF_WORKLOAD = DisabledFields(("spec", "template", "spec"))
+POD_DISABLED_FIELDS = DisabledFields(("spec",))
+WORKLOAD_DISABLED_FIELDS = DisabledFields(("spec", "template", "spec"))
 
 
-def _places(spec: Object) -> list[Place]:
+def _find_disabled_fields(spec: Object) -> list[FieldLocation]:
     """The disabled fields that are set."""
-    found = [(spec, key) for key in _OF_SPEC if key in spec]
+    locations = [(spec, key) for key in _DISABLED_SPEC_FIELDS if key in spec]
     for key in _LISTS:
         for container in spec.get(key) or ():
-            found += _in_container(container)
+            locations += _find_in_container(container)
     for volume in spec.get("volumes") or ():
-        found += _in_volume(volume)
-    return found
+        locations += _find_in_volume(volume)
+    return locations
 
 
-def _in_container(container: Object) -> Iterator[Place]:
+def _find_in_container(container: Object) -> Iterator[FieldLocation]:
     for mount in container.get("volumeMounts") or ():
         if "bindMountOptions" in mount:
             yield mount, "bindMountOptions"
     for key in _PROBES:
         if probe := container.get(key):
-            yield from _in_handler(probe)
+            yield from _find_in_handler(probe)
     if lifecycle := container.get("lifecycle"):
         for key in ("postStart", "preStop"):
-            yield from _in_handler(lifecycle.get(key) or {})
+            yield from _find_in_handler(lifecycle.get(key) or {})
 
 
-def _in_handler(handler: Object) -> Iterator[Place]:
+def _find_in_handler(handler: Object) -> Iterator[FieldLocation]:
     for action, key in (("httpGet", "protocol"), ("grpc", "mode")):
         if key in (handler.get(action) or ()):
             yield handler[action], key
 
 
-def _in_volume(volume: Object) -> Iterator[Place]:
+def _find_in_volume(volume: Object) -> Iterator[FieldLocation]:
     if "mode" in (volume.get("emptyDir") or ()):
         yield volume["emptyDir"], "mode"
     for key in _FILES.intersection(volume):

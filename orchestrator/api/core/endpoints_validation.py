@@ -5,7 +5,7 @@ from __future__ import annotations
 from orchestrator.apimachinery.addresses import ADDRESS_TEXT, address_errors, endpoint_errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, not_supported, required
-from orchestrator.apimachinery.names import dns_label, dns_subdomain, label_key, port_number
+from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain, check_label_key, check_port_number
 
 PROTOCOLS = ("SCTP", "TCP", "UDP")
 _SUBSETS = Path("subsets")
@@ -28,12 +28,12 @@ def validate_endpoints(obj: Object) -> list[FieldError]:
 
 def _validate_address(address: Object, path: Path, errors: list[FieldError]) -> None:
     ip = address.get("ip") or ""
-    place = path.child("ip")
-    if found := address_errors(place, ip) or endpoint_errors(place, ip):
-        errors.extend(found)
-        if found[0].detail == ADDRESS_TEXT:  # upstream parses the address twice, and reports both failures
-            errors.append(invalid(place, ip, "must be a valid IP address"))
-    for key, rule in (("hostname", dns_label), ("nodeName", dns_subdomain)):
+    ip_path = path.child("ip")
+    if ip_errors := address_errors(ip_path, ip) or endpoint_errors(ip_path, ip):
+        errors.extend(ip_errors)
+        if ip_errors[0].detail == ADDRESS_TEXT:  # upstream parses the address twice, and reports both failures
+            errors.append(invalid(ip_path, ip, "must be a valid IP address"))
+    for key, rule in (("hostname", check_dns_label), ("nodeName", check_dns_subdomain)):
         name = address.get(key)
         if name is not None:
             errors.extend(invalid(path.child(key), name, text) for text in rule(name))
@@ -44,10 +44,10 @@ def _validate_port(port: Object, path: Path, errors: list[FieldError], *, is_nam
     if is_named and not name:
         errors.append(required(path.child("name")))
     elif name:
-        errors.extend(invalid(path.child("name"), name, text) for text in dns_label(name))
-    errors.extend(invalid(path.child("port"), number, text) for text in port_number(number))
+        errors.extend(invalid(path.child("name"), name, text) for text in check_dns_label(name))
+    errors.extend(invalid(path.child("port"), number, text) for text in check_port_number(number))
     if port.get("protocol") not in PROTOCOLS:
         errors.append(not_supported(path.child("protocol"), port.get("protocol"), PROTOCOLS))
     application = port.get("appProtocol")
     if application is not None:
-        errors.extend(invalid(path.child("appProtocol"), application, text) for text in label_key(application))
+        errors.extend(invalid(path.child("appProtocol"), application, text) for text in check_label_key(application))

@@ -6,7 +6,7 @@ from collections.abc import Collection
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, not_supported, required
-from orchestrator.apimachinery.names import label_key
+from orchestrator.apimachinery.names import check_label_key
 
 _KNOWN = frozenset(
     (
@@ -27,23 +27,23 @@ _BYTES_TEXT = "only divisor's values 1, 1k, 1M, 1G, 1T, 1P, 1E, 1Ki, 1Mi, 1Gi, 1
 def validate_field_reference(reference: Object, path: Path, allowed: Collection[str]) -> list[FieldError]:
     """Validates a ``fieldRef``. ``allowed``: the fields that may be named here."""
     version, field = reference.get("apiVersion") or "", reference.get("fieldPath") or ""
-    place = path.child("fieldPath")
+    field_path = path.child("fieldPath")
     if not version:
         return [required(path.child("apiVersion"))]
     if not field:
-        return [required(place)]
+        return [required(field_path)]
     base, bracket, rest = field.partition("['")
     keyed = bool(bracket) and rest.endswith("']")
-    if error := _unconvertible(version, field, base, keyed=keyed):
-        return [invalid(place, field, f"error converting fieldPath: {error}")]
+    if error := _find_conversion_error(version, field, base, keyed=keyed):
+        return [invalid(field_path, field, f"error converting fieldPath: {error}")]
     if keyed:
         key = rest[:-2].lower() if base == "metadata.annotations" else rest[:-2]
-        return [invalid(path, key, text) for text in label_key(key)]
+        return [invalid(path, key, text) for text in check_label_key(key)]
     field = "spec.nodeName" if field == "spec.host" else field
-    return [] if field in allowed else [not_supported(place, field, sorted(allowed))]
+    return [] if field in allowed else [not_supported(field_path, field, sorted(allowed))]
 
 
-def _unconvertible(version: str, field: str, base: str, *, keyed: bool) -> str:
+def _find_conversion_error(version: str, field: str, base: str, *, keyed: bool) -> str:
     if version != "v1":
         return f"unsupported pod version: {version}"
     if keyed:
@@ -61,12 +61,12 @@ def validate_resource_reference(reference: Object, path: Path, *, in_volume: boo
     elif resource not in _AMOUNTS and not resource.startswith(_HUGE_PAGES):
         errors.append(not_supported(path.child("resource"), resource, _AMOUNTS))
     divisor = str(reference.get("divisor") or "0")
-    if divisor != "0" and (text := _divisor_error(resource, divisor)):
+    if divisor != "0" and (text := _find_divisor_error(resource, divisor)):
         errors.append(invalid(path.child("divisor"), resource, text))
     return errors
 
 
-def _divisor_error(resource: str, divisor: str) -> str:
+def _find_divisor_error(resource: str, divisor: str) -> str:
     kind = resource.partition(".")[2]
     if kind == "cpu":
         return "" if divisor in ("1m", "1") else "only divisor's values 1m and 1 are supported with the cpu resource"

@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from orchestrator.api.cells import NONE, age_of, columns, name_of
-from orchestrator.api.core.pod_defaults import canonicalize
-from orchestrator.api.core.resource_names import resource_amount
-from orchestrator.api.kind_warnings import unusual_addresses
+from orchestrator.api.cells import NONE, format_object_age, name_of, parse_columns
+from orchestrator.api.core.pod_defaults import canonicalize_quantities
+from orchestrator.api.core.resource_names import validate_resource_amount
+from orchestrator.api.kind_warnings import warn_noncanonical_addresses
 from orchestrator.api.strategy import Rules
-from orchestrator.api.zeros import fill_object, fill_status
+from orchestrator.api.zeros import fill_object_zero_values, fill_status_zero_values
 from orchestrator.apimachinery.addresses import network_errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
@@ -23,18 +23,18 @@ from orchestrator.apimachinery.field import (
     not_supported,
     required,
 )
-from orchestrator.apimachinery.names import label_key, label_value
+from orchestrator.apimachinery.names import check_label_key, check_label_value
 from orchestrator.apimachinery.quoting import quote
 
 _ROLE = "node-role.kubernetes.io/"
 _TAINTS = Path("metadata", "taints")  # the path that upstream reports, although taints are in the spec
-MAX_FEATURE = 253
-_NETWORKS = Path("spec", "podCIDRs")
+MAX_FEATURE_NAME_LENGTH = 253
+_POD_CIDRS_PATH = Path("spec", "podCIDRs")
 _EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 _UNKNOWN = "<unknown>"
 
 
-def _default(obj: Object) -> None:
+def _default_node(obj: Object) -> None:
     spec = obj.setdefault("spec", {})
     network, networks = spec.get("podCIDR"), spec.get("podCIDRs")
     if network and (not networks or networks[0] != network):
@@ -46,29 +46,29 @@ def _default(obj: Object) -> None:
         return
     if status.get("capacity") is not None and status.get("allocatable") is None:
         status["allocatable"] = dict(status["capacity"])
-    canonicalize(status.get("capacity"))
-    canonicalize(status.get("allocatable"))
+    canonicalize_quantities(status.get("capacity"))
+    canonicalize_quantities(status.get("allocatable"))
 
 
-def _complete_status(obj: Object) -> None:
+def _fill_status_defaults(obj: Object) -> None:
     if status := obj.get("status"):
         if "allocatable" not in status and status.get("capacity"):
             status = obj["status"] = status | {"allocatable": dict(status["capacity"])}
-        fill_status("v1", "Node", status)
+        fill_status_zero_values("v1", "Node", status)
 
 
-def _initial(obj: Object) -> Object | None:
+def _get_initial_status(obj: Object) -> Object | None:
     """Keeps the given status, since a kubelet registers its node together with the status."""
     return obj.get("status") or {}
 
 
-def _create(obj: Object) -> None:
-    _drop_disabled(obj, {})
+def _prepare_for_create(obj: Object) -> None:
+    _drop_disabled_fields(obj, {})
     obj["status"].pop("config", None)
-    fill_object(obj)
+    fill_object_zero_values(obj)
 
 
-def _drop_disabled(new: Object, old: Object) -> None:
+def _drop_disabled_fields(new: Object, old: Object) -> None:
     """Drops the fields of a removed feature and of one behind a feature gate, unless the stored node has them."""
     spec = new.get("spec") or {}
     for key in ("configSource", "podPreemptionPolicy"):
@@ -76,69 +76,73 @@ def _drop_disabled(new: Object, old: Object) -> None:
             del spec[key]
 
 
-def _drop_config(new: Object, old: Object) -> None:
+def _drop_status_config(new: Object, old: Object) -> None:
     if "config" in (new.get("status") or ()) and "config" not in (old.get("status") or ()):
         del new["status"]["config"]
 
 
-def _check(obj: Object) -> list[FieldError]:
+def _validate_new_node(obj: Object) -> list[FieldError]:
     status = obj.get("status") or {}
-    errors = _check_taints(obj, _TAINTS) + _check_amounts(status, {})
+    errors = _validate_taints(obj, _TAINTS) + _validate_resource_quantities(status, {})
     swap = ((status.get("nodeInfo") or {}).get("swap") or {}).get("capacity")
     if swap is not None and swap <= 0:
         errors.append(invalid("metadata.nodeSwapStatus.capacity", swap, "must be greater than zero"))
-    return errors + _check_features(status) + _check_networks((obj.get("spec") or {}).get("podCIDRs") or [])
+    return (
+        errors
+        + _validate_declared_features(status)
+        + _validate_pod_cidrs((obj.get("spec") or {}).get("podCIDRs") or [])
+    )
 
 
-def _check_networks(networks: list[str]) -> list[FieldError]:
+def _validate_pod_cidrs(networks: list[str]) -> list[FieldError]:
     errors: list[FieldError] = []
     for position, network in enumerate(networks):
-        errors.extend(network_errors(_NETWORKS.index(position), network))
+        errors.extend(network_errors(_POD_CIDRS_PATH.index(position), network))
     if len(networks) > 1 and len({":" in network for network in networks}) != len(networks):
         text = "may specify no more than one CIDR for each IP family"
         errors.append(invalid("spec.podCIDRs", networks, text))
     return errors
 
 
-def _check_amounts(status: Object, before: Object) -> list[FieldError]:
+def _validate_resource_quantities(status: Object, before: Object) -> list[FieldError]:
     errors: list[FieldError] = []
     for key in ("capacity", "allocatable"):
         if status.get(key) != before.get(key):
             for name, amount in (status.get(key) or {}).items():
-                errors.extend(resource_amount(name, amount, Path("status", key, name)))
+                errors.extend(validate_resource_amount(name, amount, Path("status", key, name)))
     return errors
 
 
-def _check_status(new: Object, old: Object) -> list[FieldError]:
+def _validate_status_update(new: Object, old: Object) -> list[FieldError]:
     """Validates only what changed, since most writes are heartbeats."""
     status, before = new.get("status") or {}, old.get("status") or {}
-    errors = _check_amounts(status, before)
+    errors = _validate_resource_quantities(status, before)
     if status.get("declaredFeatures") != before.get("declaredFeatures"):
-        errors.extend(_check_features(status))
+        errors.extend(_validate_declared_features(status))
     if (addresses := status.get("addresses") or []) != before.get("addresses"):
-        for position, each in enumerate(addresses):
-            if each in addresses[:position]:
-                errors.append(duplicate(Path("status", "addresses").index(position), each))
+        for position, address in enumerate(addresses):
+            if address in addresses[:position]:
+                errors.append(duplicate(Path("status", "addresses").index(position), address))
     return errors
 
 
-def _warnings(obj: Object) -> list[str]:
-    spec, found = obj.get("spec") or {}, []
+def _collect_warnings(obj: Object) -> list[str]:
+    spec, warnings = obj.get("spec") or {}, []
     if "configSource" in spec:
-        found.append("spec.configSource: the feature is removed")
+        warnings.append("spec.configSource: the feature is removed")
     if spec.get("externalID"):
-        found.append("spec.externalID: this field is deprecated, and is unused by Kubernetes")
-    return [*found, *unusual_addresses(spec.get("podCIDRs"), _NETWORKS)]
+        warnings.append("spec.externalID: this field is deprecated, and is unused by Kubernetes")
+    return [*warnings, *warn_noncanonical_addresses(spec.get("podCIDRs"), _POD_CIDRS_PATH)]
 
 
-def _check_taints(obj: Object, path: Path) -> list[FieldError]:
+def _validate_taints(obj: Object, path: Path) -> list[FieldError]:
     errors: list[FieldError] = []
     seen: set[tuple[str, str]] = set()
     for position, taint in enumerate((obj.get("spec") or {}).get("taints") or ()):
         place = path.index(position)
         key, value, effect = taint.get("key") or "", taint.get("value") or "", taint.get("effect") or ""
-        errors.extend(invalid(place.child("key"), key, text) for text in label_key(key))
-        if texts := label_value(value):
+        errors.extend(invalid(place.child("key"), key, text) for text in check_label_key(key))
+        if texts := check_label_value(value):
             errors.append(invalid(place.child("value"), value, ";".join(texts)))
         if not effect:
             errors.append(required(place.child("effect")))
@@ -159,13 +163,13 @@ _FEATURE_TEXT = (
 )
 
 
-def _check_features(status: Object) -> list[FieldError]:
-    """The errors in the features that a kubelet declares: sorted names."""
+def _validate_declared_features(status: Object) -> list[FieldError]:
+    """Validates the features that a kubelet declares, which must be a sorted list of names."""
     names, path = status.get("declaredFeatures") or (), Path("status", "declaredFeatures")
     errors: list[FieldError] = []
     for position, name in enumerate(names):
-        if len(name) > MAX_FEATURE:
-            text = f"invalid feature name {quote(name)}: must be no more than {MAX_FEATURE} characters"
+        if len(name) > MAX_FEATURE_NAME_LENGTH:
+            text = f"invalid feature name {quote(name)}: must be no more than {MAX_FEATURE_NAME_LENGTH} characters"
             errors.append(invalid(path.index(position), name, text))
         elif not _is_feature(name):
             errors.append(invalid(path.index(position), name, f"invalid feature name {quote(name)}: {_FEATURE_TEXT}"))
@@ -176,19 +180,19 @@ def _check_features(status: Object) -> list[FieldError]:
     return errors
 
 
-def _check_update(new: Object, old: Object) -> list[FieldError]:
+def _validate_node_update(new: Object, old: Object) -> list[FieldError]:
     new_spec, old_spec = new.get("spec") or {}, old.get("spec") or {}
     errors: list[FieldError] = []
     if new_spec.get("podCIDRs") != old_spec.get("podCIDRs"):
-        errors.extend(_check_networks(new_spec.get("podCIDRs") or []))
+        errors.extend(_validate_pod_cidrs(new_spec.get("podCIDRs") or []))
     if old_spec.get("podCIDRs") and new_spec.get("podCIDRs") != old_spec["podCIDRs"]:
         text = 'node updates may not change podCIDR except from "" to valid'
         errors.append(forbidden("spec.podCIDRs", text))
-    provider, was = new_spec.get("providerID"), old_spec.get("providerID")
-    if was and provider != was:
+    provider, old_provider = new_spec.get("providerID"), old_spec.get("providerID")
+    if old_provider and provider != old_provider:
         text = f"field cannot be {'modified' if provider else 'cleared'} once set"
         errors.append(invalid("spec.providerID", None, text))
-    errors.extend(_check_taints(new, _TAINTS))
+    errors.extend(_validate_taints(new, _TAINTS))
     if new_spec.get("externalID") != old_spec.get("externalID"):
         errors.append(forbidden("spec.externalID", "may not be updated"))
     return errors
@@ -205,23 +209,23 @@ def node_roles(obj: Object) -> list[str]:
     return sorted(roles)
 
 
-def _state(obj: Object) -> str:
-    words = []
+def _format_node_status(obj: Object) -> str:
+    states = []
     for condition in (obj.get("status") or {}).get("conditions") or ():
         if condition.get("type") == "Ready":
-            words = ["Ready" if condition.get("status") == "True" else "NotReady"]
-    words = words or ["Unknown"]
+            states = ["Ready" if condition.get("status") == "True" else "NotReady"]
+    states = states or ["Unknown"]
     if (obj.get("spec") or {}).get("unschedulable"):
-        words.append("SchedulingDisabled")
-    return ",".join(words)
+        states.append("SchedulingDisabled")
+    return ",".join(states)
 
 
-def _address(status: Object, kind: str) -> str:
-    found = (each.get("address") for each in status.get("addresses") or () if each.get("type") == kind)
-    return next(found, None) or NONE
+def _find_address(status: Object, kind: str) -> str:
+    addresses = (address.get("address") for address in status.get("addresses") or () if address.get("type") == kind)
+    return next(addresses, None) or NONE
 
 
-def _row(obj: Object, now: float) -> list[Any]:
+def _build_table_row(obj: Object, now: float) -> list[Any]:
     status = obj.get("status") or {}
     info = status.get("nodeInfo") or {}
     kernel = info.get("kernelVersion") or _UNKNOWN
@@ -229,12 +233,12 @@ def _row(obj: Object, now: float) -> list[Any]:
         kernel = f"{kernel} ({info['architecture']})"
     return [
         name_of(obj),
-        _state(obj),
+        _format_node_status(obj),
         ",".join(node_roles(obj)) or NONE,
-        age_of(obj, now),
+        format_object_age(obj, now),
         info.get("kubeletVersion") or "",
-        _address(status, "InternalIP"),
-        _address(status, "ExternalIP"),
+        _find_address(status, "InternalIP"),
+        _find_address(status, "ExternalIP"),
         info.get("osImage") or _UNKNOWN,
         kernel,
         info.get("containerRuntimeVersion") or _UNKNOWN,
@@ -247,20 +251,20 @@ RULES = (
         kind="Node",
         namespaced=False,
         has_status=True,
-        initial_status=_initial,
-        create=_create,
-        update=_drop_disabled,
-        status=_drop_config,
-        warn=_warnings,
-        default=_default,
-        complete=_complete_status,
-        check_new=_check,
-        check_update=_check_update,
-        check_status=_check_status,
+        initial_status=_get_initial_status,
+        create=_prepare_for_create,
+        update=_drop_disabled_fields,
+        status=_drop_status_config,
+        warn=_collect_warnings,
+        default=_default_node,
+        complete=_fill_status_defaults,
+        check_new=_validate_new_node,
+        check_update=_validate_node_update,
+        check_status=_validate_status_update,
         own_fields=lambda obj: {
             "spec.unschedulable": "true" if (obj.get("spec") or {}).get("unschedulable") else "false"
         },
-        columns=columns(
+        columns=parse_columns(
             "Name",
             "Status",
             "Roles",
@@ -272,6 +276,6 @@ RULES = (
             "Kernel-Version*",
             "Container-Runtime*",
         ),
-        row=_row,
+        row=_build_table_row,
     ),
 )

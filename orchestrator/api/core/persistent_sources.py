@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 
-from orchestrator.api.core.local_paths import without_backsteps
+from orchestrator.api.core.local_paths import validate_no_backsteps
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required, too_long
-from orchestrator.apimachinery.names import dns_label, dns_subdomain
+from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain
 
 Errors = Iterator[FieldError]
-MAX_DRIVER = 63
+MAX_DRIVER_NAME_LENGTH = 63
 MAX_UNIT = 255
 """The highest number of a partition or a logical unit."""
 SOURCES: dict[str, tuple[str, ...]] = {
@@ -57,82 +57,82 @@ _is_iscsi_name = re.compile(
 _is_host_and_port = re.compile(r"(\[[^\[\]]*\]|[^:\[\]]*):[^:\[\]]*").fullmatch
 
 
-def sources_of(spec: Object) -> dict[str, Object]:
+def copy_defaulted_sources(spec: Object) -> dict[str, Object]:
     """Copies of the sources in a volume's spec, with their defaults."""
     return {key: _DEFAULTS.get(key, {}) | spec[key] for key in SOURCES if spec.get(key) is not None}
 
 
-def source_errors(spec: Object, path: Path) -> list[FieldError]:
-    sources = list(sources_of(spec))
+def validate_volume_source(spec: Object, path: Path) -> list[FieldError]:
+    sources = list(copy_defaulted_sources(spec))
     if not sources:
         return [required(path, "must specify a volume type")]
     kind = sources[0]
     source, place = spec[kind], path.child("persistentDisk" if kind == "gcePersistentDisk" else kind)
     errors = [required(place.child(key)) for key in SOURCES[kind] if not source.get(key)]
-    if kind in _FURTHER:
-        errors.extend(_FURTHER[kind](source, place))
+    if kind in _SOURCE_VALIDATORS:
+        errors.extend(_SOURCE_VALIDATORS[kind](source, place))
     return errors + [forbidden(path.child(key), "may not specify more than 1 volume type") for key in sources[1:]]
 
 
-def inline_source_errors(kind: str, source: Object, path: Path) -> list[FieldError]:
+def validate_inline_source(kind: str, source: Object, path: Path) -> list[FieldError]:
     """Validates a source in the volume of a pod, which is at ``path``. Its Secret is in the pod's namespace."""
-    errors = source_errors({kind: source}, path)
-    spared = ("name", "namespace") if kind == "iscsi" else ("namespace",)
-    fields = [str(path.child(kind, "secretRef", key)) for key in spared]
+    errors = validate_volume_source({kind: source}, path)
+    optional_keys = ("name", "namespace") if kind == "iscsi" else ("namespace",)
+    fields = [str(path.child(kind, "secretRef", key)) for key in optional_keys]
     return [error for error in errors if error.field not in fields]
 
 
-def _local(source: Object, path: Path) -> Errors:
+def _validate_local_path(source: Object, path: Path) -> Errors:
     if source.get("path"):
-        yield from without_backsteps(source["path"], path.child("path"))
+        yield from validate_no_backsteps(source["path"], path.child("path"))
         if source.get("type", "") not in _HOST_TYPES:
             yield not_supported(path.child("type"), source["type"], _HOST_TYPES)
 
 
-def _nfs(source: Object, path: Path) -> Errors:
+def _validate_nfs(source: Object, path: Path) -> Errors:
     if not (export := source.get("path") or "").startswith("/"):
         yield invalid(path.child("path"), export, "must be an absolute path")
 
 
-def _csi(source: Object, path: Path) -> Errors:
+def _validate_csi(source: Object, path: Path) -> Errors:
     if driver := source.get("driver"):
-        if len(driver) > MAX_DRIVER:
-            yield too_long(path.child("driver"), MAX_DRIVER)
-        yield from (invalid(path.child("driver"), driver, text) for text in dns_subdomain(driver.lower()))
+        if len(driver) > MAX_DRIVER_NAME_LENGTH:
+            yield too_long(path.child("driver"), MAX_DRIVER_NAME_LENGTH)
+        yield from (invalid(path.child("driver"), driver, text) for text in check_dns_subdomain(driver.lower()))
     for step in ("controllerPublish", "controllerExpand", "nodePublish", "nodeExpand"):
         if (secret := source.get(f"{step}SecretRef")) is None:
             continue
-        for key, rule in (("name", dns_subdomain), ("namespace", dns_label)):
+        for key, rule in (("name", check_dns_subdomain), ("namespace", check_dns_label)):
             place, name = path.child(f"{step}SecretRef", key), secret.get(key)
             yield from (invalid(place, name, text) for text in rule(name)) if name else [required(place)]
 
 
-def _partition(source: Object, path: Path) -> Errors:
+def _validate_partition(source: Object, path: Path) -> Errors:
     if not 0 <= source.get("partition", 0) <= MAX_UNIT:
         yield invalid(path.child("partition"), source["partition"], f"must be between 1 and {MAX_UNIT}, inclusive")
 
 
-def _unit(source: Object, path: Path) -> Errors:
+def _validate_lun(source: Object, path: Path) -> Errors:
     if not 0 <= source.get("lun", 0) <= MAX_UNIT:
         yield invalid(path.child("lun"), source["lun"], f"must be between 0 and {MAX_UNIT}, inclusive")
 
 
-def _secret(source: Object, path: Path, keys: tuple[str, ...] = ("name", "namespace")) -> Errors:
+def _validate_secret_ref(source: Object, path: Path, keys: tuple[str, ...] = ("name", "namespace")) -> Errors:
     if (secret := source.get("secretRef")) is not None:
         yield from (required(path.child("secretRef", key)) for key in keys if not secret.get(key))
 
 
-def _iscsi(source: Object, path: Path) -> Errors:
+def _validate_iscsi(source: Object, path: Path) -> Errors:
     for key in ("iqn", "initiatorName"):
         if key in source and not _is_iscsi_name(source[key]) and (source[key] or key != "iqn"):
             yield invalid(path.child(key.lower()), source[key], "must be valid format")
-    yield from _unit(source, path)
+    yield from _validate_lun(source, path)
     if (source.get("chapAuthDiscovery") or source.get("chapAuthSession")) and "secretRef" not in source:
         yield required(path.child("secretRef"))
-    yield from _secret(source, path, ("name",))
+    yield from _validate_secret_ref(source, path, ("name",))
 
 
-def _fibre_channel(source: Object, path: Path) -> Errors:
+def _validate_fibre_channel(source: Object, path: Path) -> Errors:
     targets, place = source.get("targetWWNs"), path.child("targetWWNs")
     if targets and source.get("wwids"):
         yield invalid(place, targets, "targetWWNs and wwids can not be specified simultaneously")
@@ -141,16 +141,18 @@ def _fibre_channel(source: Object, path: Path) -> Errors:
     if targets and "lun" not in source:
         yield required(path.child("lun"), "lun is required if targetWWNs is specified")
     elif targets:
-        yield from _unit(source, path)
+        yield from _validate_lun(source, path)
 
 
-def _gluster(source: Object, path: Path) -> Errors:
+def _validate_glusterfs(source: Object, path: Path) -> Errors:
     if (name := source.get("endpointsNamespace")) is not None:
-        texts = dns_label(name) if name else ["if the endpointnamespace is set, it must be a valid namespace name"]
+        texts = (
+            check_dns_label(name) if name else ["if the endpointnamespace is set, it must be a valid namespace name"]
+        )
         yield from (invalid(path.child("endpointsNamespace"), name, text) for text in texts)
 
 
-def _flocker(source: Object, path: Path) -> Errors:
+def _validate_flocker(source: Object, path: Path) -> Errors:
     name, uid = source.get("datasetName") or "", source.get("datasetUUID")
     if name and uid:
         yield invalid(path, "resource", "datasetName and datasetUUID can not be specified simultaneously")
@@ -160,29 +162,29 @@ def _flocker(source: Object, path: Path) -> Errors:
         yield invalid(path.child("datasetName"), name, "must not contain '/'")
 
 
-def _quobyte(source: Object, path: Path) -> Errors:
+def _validate_quobyte(source: Object, path: Path) -> Errors:
     registry, text = source.get("registry"), "must be a host:port pair or multiple pairs separated by commas"
     if not registry:
         yield required(path.child("registry"), text)
     elif len(source.get("tenant") or "") > 64:
         yield required(path.child("tenant"), "must be a UUID and may not exceed a length of 64 characters")
     else:
-        wrong = [pair for pair in registry.split(",") if not _is_host_and_port(pair)]
-        yield from (invalid(path.child("registry"), registry, text) for _ in wrong)
+        invalid_pairs = [pair for pair in registry.split(",") if not _is_host_and_port(pair)]
+        yield from (invalid(path.child("registry"), registry, text) for _ in invalid_pairs)
 
 
-def _flex(source: Object, path: Path) -> Errors:
+def _validate_flex_volume(source: Object, path: Path) -> Errors:
     for key in source.get("options") or ():
         if f".{key.partition('/')[0].lower()}".endswith((".kubernetes.io", ".k8s.io")):
             yield invalid(path.child("options").key(key), key, "kubernetes.io and k8s.io namespaces are reserved")
 
 
-def _azure_file(source: Object, path: Path) -> Errors:
+def _validate_azure_file(source: Object, path: Path) -> Errors:
     if source.get("secretNamespace") == "":
         yield required(path.child("secretNamespace"))
 
 
-def _azure_disk(source: Object, path: Path) -> Errors:
+def _validate_azure_disk(source: Object, path: Path) -> Errors:
     for key, choices in _AZURE_CHOICES.items():
         if key in source and source[key] not in choices:
             yield not_supported(path.child(key), source[key], choices)
@@ -191,29 +193,29 @@ def _azure_disk(source: Object, path: Path) -> Errors:
         yield not_supported(path.child("diskURI"), address, [form])
 
 
-def _storage_os(source: Object, path: Path) -> Errors:
+def _validate_storage_os(source: Object, path: Path) -> Errors:
     for key in ("volumeName", "volumeNamespace"):
         if name := source.get(key):
-            yield from (invalid(path.child(key), name, text) for text in dns_label(name))
-    yield from _secret(source, path)
+            yield from (invalid(path.child(key), name, text) for text in check_dns_label(name))
+    yield from _validate_secret_ref(source, path)
 
 
-_FURTHER: dict[str, Callable[[Object, Path], Errors]] = {
-    "hostPath": _local,
-    "local": _local,
-    "nfs": _nfs,
-    "csi": _csi,
-    "gcePersistentDisk": _partition,
-    "awsElasticBlockStore": _partition,
-    "iscsi": _iscsi,
-    "fc": _fibre_channel,
-    "cinder": _secret,
-    "glusterfs": _gluster,
-    "flocker": _flocker,
-    "quobyte": _quobyte,
-    "flexVolume": _flex,
-    "azureFile": _azure_file,
-    "azureDisk": _azure_disk,
-    "storageos": _storage_os,
+_SOURCE_VALIDATORS: dict[str, Callable[[Object, Path], Errors]] = {
+    "hostPath": _validate_local_path,
+    "local": _validate_local_path,
+    "nfs": _validate_nfs,
+    "csi": _validate_csi,
+    "gcePersistentDisk": _validate_partition,
+    "awsElasticBlockStore": _validate_partition,
+    "iscsi": _validate_iscsi,
+    "fc": _validate_fibre_channel,
+    "cinder": _validate_secret_ref,
+    "glusterfs": _validate_glusterfs,
+    "flocker": _validate_flocker,
+    "quobyte": _validate_quobyte,
+    "flexVolume": _validate_flex_volume,
+    "azureFile": _validate_azure_file,
+    "azureDisk": _validate_azure_disk,
+    "storageos": _validate_storage_os,
 }
 """What is validated in a source besides its required fields."""

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from orchestrator.api.core.volume_warnings import claim_fractions
-from orchestrator.api.kind_warnings import old_label_keys
+from orchestrator.api.core.volume_warnings import fractional_storage_warnings
+from orchestrator.api.kind_warnings import warn_deprecated_label_keys
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path
 
@@ -22,25 +22,27 @@ _TERMS = Path("spec", "nodeAffinity", "required", "nodeSelectorTerms")
 
 
 def volume_warnings(obj: Object) -> list[str]:
-    spec, found = obj.get("spec") or {}, _old_annotations(obj, _CLASS | _OPTIONS)
+    spec, warnings = obj.get("spec") or {}, _warn_deprecated_annotations(obj, _CLASS | _OPTIONS)
     if spec.get("persistentVolumeReclaimPolicy") == "Recycle":
-        found.append(
+        warnings.append(
             "spec.persistentVolumeReclaimPolicy: The Recycle reclaim policy is deprecated. "
             "Instead, the recommended approach is to use dynamic provisioning."
         )
     terms = ((spec.get("nodeAffinity") or {}).get("required") or {}).get("nodeSelectorTerms") or ()
     for position, term in enumerate(terms):
-        found.extend(old_label_keys(term.get("matchExpressions"), _TERMS.index(position).child("matchExpressions")))
+        warnings.extend(
+            warn_deprecated_label_keys(term.get("matchExpressions"), _TERMS.index(position).child("matchExpressions"))
+        )
     for name, deprecated, removed in _RETIRED:
         if name in spec or name.lower() in spec:
-            found.append(f"spec.{name}: deprecated in v1.{deprecated}, non-functional in v1.{removed}+")
-    return found
+            warnings.append(f"spec.{name}: deprecated in v1.{deprecated}, non-functional in v1.{removed}+")
+    return warnings
 
 
 def claim_warnings(obj: Object) -> list[str]:
-    return [*_old_annotations(obj, _CLASS), *claim_fractions(obj, Path("spec"))]
+    return [*_warn_deprecated_annotations(obj, _CLASS), *fractional_storage_warnings(obj, Path("spec"))]
 
 
-def _old_annotations(obj: Object, texts: dict[str, str]) -> list[str]:
+def _warn_deprecated_annotations(obj: Object, texts: dict[str, str]) -> list[str]:
     annotations = obj["metadata"].get("annotations") or ()
     return [f"metadata.annotations[{key}]: {text}" for key, text in texts.items() if key in annotations]

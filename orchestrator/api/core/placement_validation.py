@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, duplicate, forbidden, invalid, not_supported, required
-from orchestrator.apimachinery.names import label_key, label_value
+from orchestrator.apimachinery.names import check_label_key, check_label_value
 from orchestrator.apimachinery.selectors import validate_label_selector
 
 EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
@@ -23,7 +23,7 @@ def validate_tolerations(tolerations: list[Object], path: Path) -> list[FieldErr
 def _validate_toleration(toleration: Object, path: Path, errors: list[FieldError]) -> None:
     key, operator = toleration.get("key") or "", toleration.get("operator") or ""
     value, effect = toleration.get("value") or "", toleration.get("effect") or ""
-    if key and (texts := label_key(key)):
+    if key and (texts := check_label_key(key)):
         errors.extend(invalid(path.child("key"), key, text) for text in texts)
     if not key and operator != "Exists":
         text = 'operator must be Exists when `key` is empty, which means "match all values and all keys"'
@@ -32,7 +32,7 @@ def _validate_toleration(toleration: Object, path: Path, errors: list[FieldError
         text = "effect must be 'NoExecute' when `tolerationSeconds` is set"
         errors.append(invalid(path.child("effect"), effect, text))
     if operator in ("", "Equal"):
-        if texts := label_value(value):
+        if texts := check_label_value(value):
             errors.extend(invalid(path.child("operator"), value, text) for text in texts)
     elif operator == "Exists":
         if value:
@@ -56,10 +56,10 @@ def validate_affinity(affinity: Object, path: Path) -> list[FieldError]:
 
 
 def _validate_node_affinity(affinity: Object, path: Path, errors: list[FieldError]) -> None:
-    demanded = affinity.get("requiredDuringSchedulingIgnoredDuringExecution")
-    if demanded is not None:
+    required_selector = affinity.get("requiredDuringSchedulingIgnoredDuringExecution")
+    if required_selector is not None:
         place = path.child("requiredDuringSchedulingIgnoredDuringExecution")
-        errors.extend(validate_node_selector(demanded, place))
+        errors.extend(validate_node_selector(required_selector, place))
     place = path.child("preferredDuringSchedulingIgnoredDuringExecution")
     for position, term in enumerate(affinity.get("preferredDuringSchedulingIgnoredDuringExecution") or ()):
         _validate_weight(term, place.index(position), errors)
@@ -80,30 +80,30 @@ def validate_node_selector(selector: Object, path: Path) -> list[FieldError]:
 
 def _validate_node_values(term: Object, path: Path, errors: list[FieldError]) -> None:
     """Only a required term must have label values; a preferred one may have any text."""
-    for position, need in enumerate(term.get("matchExpressions") or ()):
-        for number, value in enumerate(need.get("values") or ()):
-            if texts := label_value(value):
+    for position, requirement in enumerate(term.get("matchExpressions") or ()):
+        for number, value in enumerate(requirement.get("values") or ()):
+            if texts := check_label_value(value):
                 place = path.child("matchExpressions").index(position).child("values").index(number)
                 errors.extend(invalid(place, value, text) for text in texts)
 
 
 def _validate_node_term(term: Object, path: Path, errors: list[FieldError]) -> None:
-    for position, need in enumerate(term.get("matchExpressions") or ()):
-        _validate_node_need(need, path.child("matchExpressions").index(position), errors)
-    for position, need in enumerate(term.get("matchFields") or ()):
+    for position, requirement in enumerate(term.get("matchExpressions") or ()):
+        _validate_node_requirement(requirement, path.child("matchExpressions").index(position), errors)
+    for position, requirement in enumerate(term.get("matchFields") or ()):
         place = path.child("matchFields").index(position)
-        if need.get("operator") not in ("In", "NotIn"):
+        if requirement.get("operator") not in ("In", "NotIn"):
             text = "not a valid selector operator"
-            errors.append(invalid(place.child("operator"), need.get("operator") or "", text))
-        elif len(need.get("values") or ()) != 1:
+            errors.append(invalid(place.child("operator"), requirement.get("operator") or "", text))
+        elif len(requirement.get("values") or ()) != 1:
             text = "must be only one value when `operator` is 'In' or 'NotIn' for node field selector"
             errors.append(required(place.child("values"), text))
-        if need.get("key") != "metadata.name":
-            errors.append(invalid(place.child("key"), need.get("key") or "", "not a valid field selector key"))
+        if requirement.get("key") != "metadata.name":
+            errors.append(invalid(place.child("key"), requirement.get("key") or "", "not a valid field selector key"))
 
 
-def _validate_node_need(need: Object, path: Path, errors: list[FieldError]) -> None:
-    operator, values = need.get("operator") or "", need.get("values") or []
+def _validate_node_requirement(requirement: Object, path: Path, errors: list[FieldError]) -> None:
+    operator, values = requirement.get("operator") or "", requirement.get("values") or []
     place = path.child("values")
     if operator in ("In", "NotIn") and not values:
         errors.append(required(place, "must be specified when `operator` is 'In' or 'NotIn'"))
@@ -113,8 +113,8 @@ def _validate_node_need(need: Object, path: Path, errors: list[FieldError]) -> N
         errors.append(required(place, "must be specified single value when `operator` is 'Lt' or 'Gt'"))
     elif operator not in _NODE_OPERATORS:
         errors.append(invalid(path.child("operator"), operator, "not a valid selector operator"))
-    key = need.get("key") or ""
-    errors.extend(invalid(path.child("key"), key, text) for text in label_key(key))
+    key = requirement.get("key") or ""
+    errors.extend(invalid(path.child("key"), key, text) for text in check_label_key(key))
 
 
 def _validate_weight(term: Object, path: Path, errors: list[FieldError]) -> None:
@@ -140,34 +140,38 @@ def _validate_pod_term(term: Object, path: Path, errors: list[FieldError]) -> No
     if not key:
         errors.append(required(path.child("topologyKey"), "can not be empty"))
     else:
-        errors.extend(invalid(path.child("topologyKey"), key, text) for text in label_key(key))
+        errors.extend(invalid(path.child("topologyKey"), key, text) for text in check_label_key(key))
 
 
-def validate_spread(constraints: list[Object], path: Path) -> list[FieldError]:
+def validate_topology_spread(constraints: list[Object], path: Path) -> list[FieldError]:
     errors: list[FieldError] = []
     seen: set[tuple[str, str]] = set()
-    for position, each in enumerate(constraints):
+    for position, constraint in enumerate(constraints):
         place = path.index(position)
-        skew, key, action = each.get("maxSkew") or 0, each.get("topologyKey"), each.get("whenUnsatisfiable")
+        skew, key, action = (
+            constraint.get("maxSkew") or 0,
+            constraint.get("topologyKey"),
+            constraint.get("whenUnsatisfiable"),
+        )
         if skew <= 0:
             errors.append(invalid(place.child("maxSkew"), skew, "must be greater than 0"))
         if not key:
             errors.append(required(place.child("topologyKey"), "can not be empty"))
         else:
-            errors.extend(invalid(place.child("topologyKey"), key, text) for text in label_key(key))
+            errors.extend(invalid(place.child("topologyKey"), key, text) for text in check_label_key(key))
         if action not in _UNSATISFIABLE:
             errors.append(not_supported(place.child("whenUnsatisfiable"), action or "", _UNSATISFIABLE))
         if (key or "", action or "") in seen:
             pair = f"{{{key}, {action}}}"
             errors.append(duplicate(place.child("{topologyKey, whenUnsatisfiable}"), pair))
         seen.add((key or "", action or ""))
-        errors.extend(_validate_domains(each, place))
-        errors.extend(_validate_counted(each, place))
-        errors.extend(validate_label_selector(each.get("labelSelector"), place.child("labelSelector")))
+        errors.extend(_validate_min_domains(constraint, place))
+        errors.extend(_validate_inclusion_fields(constraint, place))
+        errors.extend(validate_label_selector(constraint.get("labelSelector"), place.child("labelSelector")))
     return errors
 
 
-def _validate_counted(constraint: Object, path: Path) -> list[FieldError]:
+def _validate_inclusion_fields(constraint: Object, path: Path) -> list[FieldError]:
     """Validates the fields that narrow which nodes and pods a spread constraint counts."""
     errors = [
         not_supported(path.child(key), constraint[key], _INCLUSION)
@@ -179,7 +183,7 @@ def _validate_counted(constraint: Object, path: Path) -> list[FieldError]:
     return errors
 
 
-def _validate_domains(constraint: Object, path: Path) -> list[FieldError]:
+def _validate_min_domains(constraint: Object, path: Path) -> list[FieldError]:
     domains = constraint.get("minDomains")
     if domains is None:
         return []

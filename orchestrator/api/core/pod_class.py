@@ -5,38 +5,39 @@ from __future__ import annotations
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity, QuantityError
 
-_COUNTED = ("cpu", "memory")
+_QOS_RESOURCES = ("cpu", "memory")
 
 
 def qos_class(spec: Object) -> str:
-    """``Guaranteed``, ``Burstable`` or ``BestEffort``, from the requests and limits of cpu and memory."""
-    whole = spec.get("resources")
-    if whole and (whole.get("requests") or whole.get("limits")):
-        return _class_of([whole])
+    """Returns the QoS class (``Guaranteed``, ``Burstable`` or ``BestEffort``), from the requests and limits of cpu and
+    memory."""
+    pod_resources = spec.get("resources")
+    if pod_resources and (pod_resources.get("requests") or pod_resources.get("limits")):
+        return _classify_resources([pod_resources])
     containers = [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]
     resources = [container.get("resources") or {} for container in containers]
     if not any(resources):
         return "BestEffort"
-    return _class_of(resources)
+    return _classify_resources(resources)
 
 
-def _class_of(resources: list[Object]) -> str:
+def _classify_resources(resources: list[Object]) -> str:
     requests: dict[str, int] = {}
     limits: dict[str, int] = {}
     all_limited = True
-    for each in resources:
-        _sum(each.get("requests"), requests)
-        limited = _sum(each.get("limits"), limits)
-        all_limited = all_limited and limited == len(_COUNTED)
+    for requirements in resources:
+        _add_quantities(requirements.get("requests"), requests)
+        limited = _add_quantities(requirements.get("limits"), limits)
+        all_limited = all_limited and limited == len(_QOS_RESOURCES)
     if not requests and not limits:
         return "BestEffort"
     return "Guaranteed" if all_limited and requests == limits else "Burstable"
 
 
-def _sum(amounts: Object | None, sums: dict[str, int]) -> int:
+def _add_quantities(amounts: Object | None, sums: dict[str, int]) -> int:
     """Adds the positive amounts to ``sums``. Returns how many there were."""
-    found = 0
-    for name in _COUNTED:
+    count = 0
+    for name in _QOS_RESOURCES:
         amount = (amounts or {}).get(name)
         if amount is None:
             continue
@@ -46,5 +47,5 @@ def _sum(amounts: Object | None, sums: dict[str, int]) -> int:
             continue
         if nanos > 0:
             sums[name] = sums.get(name, 0) + nanos
-            found += 1
-    return found
+            count += 1
+    return count

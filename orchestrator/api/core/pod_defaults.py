@@ -9,16 +9,16 @@ from typing import Any
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import QuantityError, canonical_milli
 
-MODE = 0o644
+DEFAULT_FILE_MODE = 0o644
 """File mode in volumes that are made from an object, such as a ConfigMap."""
 TOKEN_SECONDS = 3600
 _PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
-_REMEMBERED_IMAGES = 4096
+_IMAGE_CACHE_SIZE = 4096
 _LABEL = r"[a-zA-Z0-9]+(?:-+[a-zA-Z0-9]+)*"
 _REGISTRY = rf"(?:{_LABEL}(?:\.{_LABEL})*|\[[a-fA-F0-9:]+\])(?::[0-9]+)?"
 _SEGMENT = r"[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*"
 _DIGEST = r"sha256:[a-f0-9]{64}|sha384:[a-f0-9]{96}|sha512:[a-f0-9]{128}"
-_latest = re.compile(
+_match_latest_image = re.compile(
     rf"(?![a-f0-9]{{64}}$)(?:{_REGISTRY}/)?(?P<path>{_SEGMENT}(?:/{_SEGMENT})*)(?::latest(?:@(?:{_DIGEST}))?)?"
 ).fullmatch
 """A valid image reference with the tag ``latest``, written or implied. 64 hexadecimal digits are an image's id."""
@@ -83,24 +83,25 @@ def default_pod_spec(spec: Object) -> None:
         _default_volume(volume)
     for key in ("overhead",):
         if key in spec:
-            canonicalize(spec[key])
+            canonicalize_quantities(spec[key])
     if "resources" in spec:
         canonicalize_resources(spec["resources"])
 
 
-@lru_cache(_REMEMBERED_IMAGES)
-def pull_policy(image: str) -> str:
-    """``Always`` for an image with the tag ``latest`` or without tag and digest, otherwise ``IfNotPresent``."""
-    found = _latest(image)
-    if found is None:
+@lru_cache(_IMAGE_CACHE_SIZE)
+def default_pull_policy(image: str) -> str:
+    """Returns the default pull policy: ``Always`` for an image with the tag ``latest`` or without tag and digest,
+    otherwise ``IfNotPresent``."""
+    match = _match_latest_image(image)
+    if match is None:
         return "IfNotPresent"
     implied = 0 if "/" in image else len("library/")
-    return "Always" if implied + len(found["path"]) <= MAX_REPOSITORY else "IfNotPresent"
+    return "Always" if implied + len(match["path"]) <= MAX_REPOSITORY else "IfNotPresent"
 
 
 def _default_container(container: Object) -> None:
     if not container.get("imagePullPolicy"):
-        container["imagePullPolicy"] = pull_policy(container.get("image") or "")
+        container["imagePullPolicy"] = default_pull_policy(container.get("image") or "")
     if not container.get("terminationMessagePath"):
         container["terminationMessagePath"] = "/dev/termination-log"
     if not container.get("terminationMessagePolicy"):
@@ -124,7 +125,7 @@ def _default_container(container: Object) -> None:
     lifecycle = container.get("lifecycle")
     if lifecycle:
         for key in ("postStart", "preStop"):
-            _default_http((lifecycle.get(key) or {}).get("httpGet"))
+            _default_http_get((lifecycle.get(key) or {}).get("httpGet"))
 
 
 def _default_env_source(source: Object) -> None:
@@ -145,13 +146,13 @@ def _default_probe(probe: Object) -> None:
         probe["successThreshold"] = 1
     if not probe.get("failureThreshold"):
         probe["failureThreshold"] = 3
-    _default_http(probe.get("httpGet"))
+    _default_http_get(probe.get("httpGet"))
     grpc = probe.get("grpc")
     if grpc is not None:
         grpc.setdefault("service", "")
 
 
-def _default_http(action: Object | None) -> None:
+def _default_http_get(action: Object | None) -> None:
     if action is None:
         return
     if not action.get("path"):
@@ -160,7 +161,7 @@ def _default_http(action: Object | None) -> None:
         action["scheme"] = "HTTP"
 
 
-def canonicalize(amounts: Object | None) -> None:
+def canonicalize_quantities(amounts: Object | None) -> None:
     """Writes the quantities of a resource list in canonical form. Invalid ones are left for validation to report."""
     for name, amount in (amounts or {}).items():
         try:
@@ -171,8 +172,8 @@ def canonicalize(amounts: Object | None) -> None:
 
 def canonicalize_resources(resources: Object) -> None:
     """Writes limits and requests in canonical form."""
-    canonicalize(resources.get("limits"))
-    canonicalize(resources.get("requests"))
+    canonicalize_quantities(resources.get("limits"))
+    canonicalize_quantities(resources.get("requests"))
 
 
 def _default_host_ports(spec: Object) -> None:
@@ -200,27 +201,27 @@ def _default_volume(volume: Object) -> None:
     for source in ("configMap", "secret", "downwardAPI", "projected"):
         if (content := volume.get(source)) is not None:
             if content.get("defaultMode") is None:
-                content["defaultMode"] = MODE
-            _default_items(content)
+                content["defaultMode"] = DEFAULT_FILE_MODE
+            _default_volume_items(content)
             for projection in content.get("sources") or ():
                 _default_projection(projection)
-    for source, default in _SOURCES.items():
+    for source, default in _SOURCE_DEFAULTS.items():
         if (content := volume.get(source)) is not None:
             for key, value in default.items():
                 content.setdefault(key, value)
     empty = volume.get("emptyDir")
     if empty and empty.get("sizeLimit") is not None:
-        canonicalize_one(empty, "sizeLimit")
+        canonicalize_quantity_field(empty, "sizeLimit")
     image = volume.get("image")
     if image is not None and not image.get("pullPolicy"):
-        image["pullPolicy"] = pull_policy(image.get("reference") or "")
+        image["pullPolicy"] = default_pull_policy(image.get("reference") or "")
     claim = (volume.get("ephemeral") or {}).get("volumeClaimTemplate")
     if claim is not None:
         claim.setdefault("metadata", {})
         default_claim_spec(claim.setdefault("spec", {}))
 
 
-_SOURCES: dict[str, dict[str, Any]] = {
+_SOURCE_DEFAULTS: dict[str, dict[str, Any]] = {
     "hostPath": {"type": ""},
     "iscsi": {"iscsiInterface": "default"},
     "rbd": {"pool": "rbd", "user": "admin", "keyring": "/etc/ceph/keyring"},
@@ -229,7 +230,7 @@ _SOURCES: dict[str, dict[str, Any]] = {
 }
 
 
-def _default_items(content: Object) -> None:
+def _default_volume_items(content: Object) -> None:
     for item in content.get("items") or ():
         _default_env_source(item)
 
@@ -240,10 +241,10 @@ def _default_projection(projection: Object) -> None:
         token["expirationSeconds"] = TOKEN_SECONDS
     downward = projection.get("downwardAPI")
     if downward is not None:
-        _default_items(downward)
+        _default_volume_items(downward)
 
 
-def canonicalize_one(holder: Object, key: str) -> None:
+def canonicalize_quantity_field(holder: Object, key: str) -> None:
     """Writes one quantity field in canonical form. An invalid one is left for validation to report."""
     amount = holder[key]
     try:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from orchestrator.apimachinery.addresses import address_errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, duplicate, invalid, required
-from orchestrator.apimachinery.names import dns_label, dns_subdomain
+from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain
 
 MAX_NAMESERVERS = 3
 MAX_SEARCHES = 32
@@ -27,7 +27,7 @@ def validate_dns(config: Object | None, policy: str | None, path: Path) -> list[
         errors.append(invalid(path.child("nameservers"), servers, text))
     for position, server in enumerate(servers):
         errors.extend(address_errors(path.child("nameservers").index(position), server))
-    errors.extend(_search_errors(config.get("searches") or [], path.child("searches")))
+    errors.extend(_validate_dns_searches(config.get("searches") or [], path.child("searches")))
     errors.extend(
         required(path.child("options").index(position), "must not be empty")
         for position, option in enumerate(config.get("options") or ())
@@ -36,7 +36,7 @@ def validate_dns(config: Object | None, policy: str | None, path: Path) -> list[
     return errors
 
 
-def _search_errors(searches: list[str], path: Path) -> list[FieldError]:
+def _validate_dns_searches(searches: list[str], path: Path) -> list[FieldError]:
     errors: list[FieldError] = []
     if len(searches) > MAX_SEARCHES:
         errors.append(invalid(path, searches, f"must not have more than {MAX_SEARCHES} search paths"))
@@ -45,12 +45,12 @@ def _search_errors(searches: list[str], path: Path) -> list[FieldError]:
         errors.append(invalid(path, searches, text))
     for position, search in enumerate(searches):
         name = search.removesuffix(".")
-        if search != "." and dns_subdomain(name.replace("_", "a")):
-            errors.extend(invalid(path.index(position), name, text) for text in dns_subdomain(name))
+        if search != "." and check_dns_subdomain(name.replace("_", "a")):
+            errors.extend(invalid(path.index(position), name, text) for text in check_dns_subdomain(name))
     return errors
 
 
-def validate_claims(claims: list[Object], path: Path) -> list[FieldError]:
+def validate_resource_claims(claims: list[Object], path: Path) -> list[FieldError]:
     """Validates ``resourceClaims``: each has a name of its own, and names a claim or a template."""
     errors: list[FieldError] = []
     seen: set[str] = set()
@@ -61,15 +61,15 @@ def validate_claims(claims: list[Object], path: Path) -> list[FieldError]:
         elif name in seen:
             errors.append(duplicate(place.child("name"), name))
         else:
-            errors.extend(invalid(place.child("name"), name, text) for text in dns_label(name))
+            errors.extend(invalid(place.child("name"), name, text) for text in check_dns_label(name))
             seen.add(name)
-        given = [key for key in ("resourceClaimName", "resourceClaimTemplateName") if claim.get(key) is not None]
-        if len(given) > 1:
+        present_keys = [key for key in ("resourceClaimName", "resourceClaimTemplateName") if claim.get(key) is not None]
+        if len(present_keys) > 1:
             text = "at most one of `resourceClaimName` or `resourceClaimTemplateName` may be specified"
             errors.append(invalid(place, claim, text))
-        if not given:
+        if not present_keys:
             text = "must specify one of: `resourceClaimName`, `resourceClaimTemplateName`"
             errors.append(invalid(place, claim, text))
-        for key in given:
-            errors.extend(invalid(place.child(key), claim[key], text) for text in dns_subdomain(claim[key]))
+        for key in present_keys:
+            errors.extend(invalid(place.child(key), claim[key], text) for text in check_dns_subdomain(claim[key]))
     return errors

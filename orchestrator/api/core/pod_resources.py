@@ -15,20 +15,26 @@ Amounts = dict[str, Quantity]
 
 def default_pod_resources(spec: Object) -> None:
     """Completes a new pod's requests and limits from those of its containers, if it has any of its own."""
-    whole = spec.get("resources") or {}
-    requests, limits = dict(whole.get("requests") or {}), dict(whole.get("limits") or {})
+    pod_resources = spec.get("resources") or {}
+    requests, limits = dict(pod_resources.get("requests") or {}), dict(pod_resources.get("limits") or {})
     if not requests and not limits:
         return
-    needed, allowed = _total(spec, "requests"), _total(spec, "limits")
-    limits = {name: str(each) for name, each in allowed.items() if _is_huge(name) and name not in requests} | limits
-    from_limits = {name: amount for name, amount in limits.items() if _is_supported(name)}
+    needed, allowed = _aggregate_container_resources(spec, "requests"), _aggregate_container_resources(spec, "limits")
+    limits = {
+        name: str(quantity) for name, quantity in allowed.items() if _is_huge_pages(name) and name not in requests
+    } | limits
+    from_limits = {name: amount for name, amount in limits.items() if _is_pod_level_resource(name)}
     requests = from_limits | {name: str(needed[name]) for name in _SHARED if name in needed} | requests
     containers = [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]
-    for name, amount in _parsed(requests).items():
-        everywhere = name in allowed and all(name in _of(each, "limits") for each in containers)
-        if everywhere and _is_supported(name) and name not in limits:
+    for name, amount in _parse_amounts(requests).items():
+        everywhere = name in allowed and all(
+            name in _read_resource_amounts(container, "limits") for container in containers
+        )
+        if everywhere and _is_pod_level_resource(name) and name not in limits:
             limits[name] = str(max(allowed[name], amount))
-    spec["resources"] = whole | {key: each for key, each in (("limits", limits), ("requests", requests)) if each}
+    spec["resources"] = pod_resources | {
+        key: amounts for key, amounts in (("limits", limits), ("requests", requests)) if amounts
+    }
 
 
 def validate_pod_resources(spec: Object) -> list[FieldError]:
@@ -39,17 +45,17 @@ def validate_pod_resources(spec: Object) -> list[FieldError]:
     if spec["resources"].get("claims"):
         errors.append(forbidden(_PATH.child("claims"), "claims may not be set for Resources at pod-level"))
     for key in ("limits", "requests"):
-        whole, total = _of(spec, key), _total(spec, key)
-        for name, amount in whole.items():
+        pod_amounts, total = _read_resource_amounts(spec, key), _aggregate_container_resources(spec, key)
+        for name, amount in pod_amounts.items():
             place = _PATH.child(key).key(name)
-            if not _is_supported(name):
+            if not _is_pod_level_resource(name):
                 errors.append(not_supported(place, name, ("cpu", HUGE_PAGES, "memory")))
-            if name in total and total[name] > amount and (key == "requests" or _is_huge(name)):
+            if name in total and total[name] > amount and (key == "requests" or _is_huge_pages(name)):
                 text = f"must be greater than or equal to aggregate container {key} of {total[name]}"
                 errors.append(invalid(place, str(amount), text))
-    limits = _of(spec, "limits")
+    limits = _read_resource_amounts(spec, "limits")
     for position, container in enumerate(spec.get("containers") or ()):
-        for name, amount in _of(container, "limits").items():
+        for name, amount in _read_resource_amounts(container, "limits").items():
             if name in limits and amount > limits[name]:
                 place = _PATH.child("containers").index(position).key(name).child("limits")
                 errors.append(
@@ -58,38 +64,38 @@ def validate_pod_resources(spec: Object) -> list[FieldError]:
     return errors
 
 
-def _is_huge(name: str) -> bool:
+def _is_huge_pages(name: str) -> bool:
     return name.startswith(HUGE_PAGES)
 
 
-def _is_supported(name: str) -> bool:
-    return name in _SHARED or _is_huge(name)
+def _is_pod_level_resource(name: str) -> bool:
+    return name in _SHARED or _is_huge_pages(name)
 
 
-def _total(spec: Object, key: str) -> Amounts:
+def _aggregate_container_resources(spec: Object, key: str) -> Amounts:
     """The most that the containers have at one time. A sidecar runs beside all containers that start after it."""
     running: Amounts = {}
     stages: list[Amounts] = []
     for container in spec.get("initContainers") or ():
-        stages.append(_sum(running, _of(container, key)))
+        stages.append(_add_amounts(running, _read_resource_amounts(container, key)))
         if container.get("restartPolicy") == "Always":
             running = stages[-1]
     for container in spec.get("containers") or ():
-        running = _sum(running, _of(container, key))
+        running = _add_amounts(running, _read_resource_amounts(container, key))
     for stage in stages:
         running = running | {name: max(running.get(name, amount), amount) for name, amount in stage.items()}
     return running
 
 
-def _sum(first: Amounts, second: Amounts) -> Amounts:
+def _add_amounts(first: Amounts, second: Amounts) -> Amounts:
     return first | {name: first[name] + amount if name in first else amount for name, amount in second.items()}
 
 
-def _of(holder: Object, key: str) -> Amounts:
-    return _parsed((holder.get("resources") or {}).get(key) or {})
+def _read_resource_amounts(holder: Object, key: str) -> Amounts:
+    return _parse_amounts((holder.get("resources") or {}).get(key) or {})
 
 
-def _parsed(amounts: Object) -> Amounts:
+def _parse_amounts(amounts: Object) -> Amounts:
     try:
         return {name: Quantity.parse(amount) for name, amount in amounts.items()}
     except QuantityError:

@@ -6,10 +6,10 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.api.cells import AGE, NAME, age_of
+from orchestrator.api.cells import AGE, NAME, format_object_age
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.tables import Column
-from orchestrator.apimachinery.timestamps import age
+from orchestrator.apimachinery.timestamps import format_age
 
 POD_COLUMNS = (
     NAME,
@@ -30,7 +30,7 @@ POD_COLUMNS = (
 )
 
 
-class _Tally(msgspec.Struct):
+class _PodRowSummary(msgspec.Struct):
     """The status text and the container counts for a pod's table row."""
 
     reason: str
@@ -44,28 +44,28 @@ class _Tally(msgspec.Struct):
 
 def pod_row(pod: Object, now: float) -> list[Any]:
     spec, status, meta = pod.get("spec") or {}, pod.get("status") or {}, pod["metadata"]
-    tally = _tally(spec, status)
-    reason = tally.reason
+    summary = _summarize_pod(spec, status)
+    reason = summary.reason
     if meta.get("deletionTimestamp"):
         if status.get("reason") == "NodeLost":
             reason = "Unknown"
         elif status.get("phase") not in ("Failed", "Succeeded"):
             reason = "Terminating"
-    restarts = str(tally.restarts)
-    if tally.restarts and tally.last_restart:
-        restarts = f"{restarts} ({age(tally.last_restart, now)} ago)"
+    restarts = str(summary.restarts)
+    if summary.restarts and summary.last_restart:
+        restarts = f"{restarts} ({format_age(summary.last_restart, now)} ago)"
     total = len(spec.get("containers") or ()) + sum(map(_is_sidecar, spec.get("initContainers") or ()))
     addresses = status.get("podIPs") or [{}]
     return [
         meta.get("name", ""),
-        f"{tally.ready}/{total}",
+        f"{summary.ready}/{total}",
         reason,
         restarts,
-        age_of(pod, now),
+        format_object_age(pod, now),
         addresses[0].get("ip") or "<none>",
         spec.get("nodeName") or "<none>",
         status.get("nominatedNodeName") or "<none>",
-        _readiness_gates(spec, status),
+        _format_readiness_gates(spec, status),
     ]
 
 
@@ -78,57 +78,64 @@ def _is_sidecar(container: Object | None) -> bool:
     return bool(container) and container.get("restartPolicy") == "Always"  # type: ignore[union-attr]
 
 
-def _tally(spec: Object, status: Object) -> _Tally:
-    tally = _Tally(status.get("reason") or status.get("phase") or "")
+def _summarize_pod(spec: Object, status: Object) -> _PodRowSummary:
+    summary = _PodRowSummary(status.get("reason") or status.get("phase") or "")
     conditions = status.get("conditions") or ()
-    if any(each.get("type") == "PodScheduled" and each.get("reason") == "SchedulingGated" for each in conditions):
-        tally.reason = "SchedulingGated"
-    _tally_init(spec, status, tally)
-    if not tally.initializing or _condition_true(conditions, "Initialized"):
-        tally.restarts, tally.last_restart = tally.sidecar_restarts, tally.last_sidecar_restart
-        _tally_containers(status, conditions, tally)
-    return tally
+    if any(
+        condition.get("type") == "PodScheduled" and condition.get("reason") == "SchedulingGated"
+        for condition in conditions
+    ):
+        summary.reason = "SchedulingGated"
+    _summarize_init_containers(spec, status, summary)
+    if not summary.initializing or _is_condition_true(conditions, "Initialized"):
+        summary.restarts, summary.last_restart = summary.sidecar_restarts, summary.last_sidecar_restart
+        _summarize_containers(status, conditions, summary)
+    return summary
 
 
-def _condition_true(conditions: Any, type: str) -> bool:
-    return any(each.get("type") == type and each.get("status") == "True" for each in conditions)
+def _is_condition_true(conditions: Any, condition_type: str) -> bool:
+    return any(
+        condition.get("type") == condition_type and condition.get("status") == "True" for condition in conditions
+    )
 
 
-def _last_finished(container: Object) -> str:
+def _get_last_finish_time(container: Object) -> str:
     return ((container.get("lastState") or {}).get("terminated") or {}).get("finishedAt") or ""
 
 
-def _tally_init(spec: Object, status: Object, tally: _Tally) -> None:
-    containers = {each.get("name"): each for each in spec.get("initContainers") or ()}
-    for position, each in enumerate(status.get("initContainerStatuses") or ()):
-        sidecar = _is_sidecar(containers.get(each.get("name")))
-        count, finished = each.get("restartCount") or 0, _last_finished(each)
-        tally.restarts += count
-        tally.last_restart = max(tally.last_restart, finished)
+def _summarize_init_containers(spec: Object, status: Object, summary: _PodRowSummary) -> None:
+    containers = {
+        container_status.get("name"): container_status for container_status in spec.get("initContainers") or ()
+    }
+    for position, container in enumerate(status.get("initContainerStatuses") or ()):
+        sidecar = _is_sidecar(containers.get(container.get("name")))
+        count, finished = container.get("restartCount") or 0, _get_last_finish_time(container)
+        summary.restarts += count
+        summary.last_restart = max(summary.last_restart, finished)
         if sidecar:
-            tally.sidecar_restarts += count
-            tally.last_sidecar_restart = max(tally.last_sidecar_restart, finished)
-        terminated = (each.get("state") or {}).get("terminated")
+            summary.sidecar_restarts += count
+            summary.last_sidecar_restart = max(summary.last_sidecar_restart, finished)
+        terminated = (container.get("state") or {}).get("terminated")
         if terminated is not None and not terminated.get("exitCode"):
             continue
-        if sidecar and each.get("started"):
-            tally.ready += bool(each.get("ready"))
+        if sidecar and container.get("started"):
+            summary.ready += bool(container.get("ready"))
             continue
-        tally.reason = _init_reason(each.get("state") or {}, position, len(containers))
-        tally.initializing = True
+        summary.reason = _format_init_reason(container.get("state") or {}, position, len(containers))
+        summary.initializing = True
         return
 
 
-def _init_reason(state: Object, position: int, total: int) -> str:
+def _format_init_reason(state: Object, position: int, total: int) -> str:
     terminated, waiting = state.get("terminated"), state.get("waiting") or {}
     if terminated is not None:
-        return f"Init:{_ended(terminated)}"
+        return f"Init:{_format_termination_reason(terminated)}"
     if waiting.get("reason") and waiting["reason"] != "PodInitializing":
         return f"Init:{waiting['reason']}"
     return f"Init:{position}/{total}"
 
 
-def _ended(terminated: Object) -> str:
+def _format_termination_reason(terminated: Object) -> str:
     if terminated.get("reason"):
         return str(terminated["reason"])
     if terminated.get("signal"):
@@ -136,47 +143,47 @@ def _ended(terminated: Object) -> str:
     return f"ExitCode:{terminated.get('exitCode') or 0}"
 
 
-def _tally_containers(status: Object, conditions: Any, tally: _Tally) -> None:
+def _summarize_containers(status: Object, conditions: Any, summary: _PodRowSummary) -> None:
     running = False
     failure = ""
-    for each in reversed(status.get("containerStatuses") or ()):
-        tally.restarts += each.get("restartCount") or 0
-        tally.last_restart = max(tally.last_restart, _last_finished(each))
-        state = each.get("state") or {}
+    for container_status in reversed(status.get("containerStatuses") or ()):
+        summary.restarts += container_status.get("restartCount") or 0
+        summary.last_restart = max(summary.last_restart, _get_last_finish_time(container_status))
+        state = container_status.get("state") or {}
         waiting, terminated = state.get("waiting"), state.get("terminated")
         if waiting and waiting.get("reason"):
-            tally.reason = waiting["reason"]
+            summary.reason = waiting["reason"]
         elif terminated is not None:
-            tally.reason = _ended(terminated)
+            summary.reason = _format_termination_reason(terminated)
             if terminated.get("exitCode"):
-                failure = tally.reason
-        elif each.get("ready") and state.get("running") is not None:
+                failure = summary.reason
+        elif container_status.get("ready") and state.get("running") is not None:
             running = True
-            tally.ready += 1
-    if tally.reason == "Completed":
-        if running and _condition_true(conditions, "Ready"):
-            tally.reason = "Running"
+            summary.ready += 1
+    if summary.reason == "Completed":
+        if running and _is_condition_true(conditions, "Ready"):
+            summary.reason = "Running"
         elif failure:
-            tally.reason = failure
+            summary.reason = failure
         elif running:
-            tally.reason = "NotReady"
+            summary.reason = "NotReady"
 
 
-def _readiness_gates(spec: Object, status: Object) -> str:
+def _format_readiness_gates(spec: Object, status: Object) -> str:
     gates = spec.get("readinessGates") or ()
     if not gates:
         return "<none>"
     conditions = status.get("conditions") or ()
-    passed = sum(_condition_true(conditions, gate.get("conditionType", "")) for gate in gates)
+    passed = sum(_is_condition_true(conditions, gate.get("conditionType", "")) for gate in gates)
     return f"{passed}/{len(gates)}"
 
 
-_ENDED = {"Succeeded": "The pod has completed successfully.", "Failed": "The pod failed."}
+_FINISHED_PHASE_MESSAGES = {"Succeeded": "The pod has completed successfully.", "Failed": "The pod failed."}
 
 
 def pod_row_conditions(pod: Object) -> list[Object]:
     """Marks the row of a finished pod as completed, so that clients can dim it."""
     phase = (pod.get("status") or {}).get("phase") or ""
-    if phase not in _ENDED:
+    if phase not in _FINISHED_PHASE_MESSAGES:
         return []
-    return [{"type": "Completed", "status": "True", "reason": phase, "message": _ENDED[phase]}]
+    return [{"type": "Completed", "status": "True", "reason": phase, "message": _FINISHED_PHASE_MESSAGES[phase]}]

@@ -6,15 +6,15 @@ from collections.abc import Callable
 from ipaddress import ip_address
 
 from orchestrator.api.core.container_validation import validate_containers
-from orchestrator.api.core.placement_validation import validate_affinity, validate_spread, validate_tolerations
+from orchestrator.api.core.placement_validation import validate_affinity, validate_tolerations, validate_topology_spread
 from orchestrator.api.core.pod_annotations import validate_pod_annotations
-from orchestrator.api.core.pod_part_validation import validate_claims, validate_dns
+from orchestrator.api.core.pod_part_validation import validate_dns, validate_resource_claims
 from orchestrator.api.core.pod_resources import validate_pod_resources
 from orchestrator.api.core.resource_validation import validate_resources
 from orchestrator.api.core.security_validation import (
     uses_windows,
-    validate_own_users,
     validate_pod_security,
+    validate_user_namespace,
     validate_windows_host_process,
 )
 from orchestrator.api.core.sysctl_validation import validate_sysctls
@@ -31,7 +31,7 @@ from orchestrator.apimachinery.field import (
     too_long,
 )
 from orchestrator.apimachinery.meta import validate_annotations, validate_labels
-from orchestrator.apimachinery.names import NameRule, dns_label, dns_subdomain, label_key
+from orchestrator.apimachinery.names import NameRule, check_dns_label, check_dns_subdomain, check_label_key
 
 RESTART_POLICIES = ("Always", "OnFailure", "Never")
 DNS_POLICIES = ("ClusterFirstWithHostNet", "ClusterFirst", "Default", "None")
@@ -46,7 +46,7 @@ def validate_pod(pod: Object) -> list[FieldError]:
     spec = pod.get("spec") or {}
     errors = validate_pod_spec(spec, _SPEC, is_pod=True)
     if not spec.get("serviceAccountName"):
-        _refuse_tokens(spec, errors)
+        _forbid_token_projections(spec, errors)
     for key in ("containers", "initContainers"):
         for position, container in enumerate(spec.get(key) or ()):
             image = container.get("image") or ""
@@ -63,7 +63,7 @@ def validate_changed_pod(new: Object, old: Object) -> list[FieldError]:
     return [error for error in errors if error not in stored]
 
 
-def _refuse_tokens(spec: Object, errors: list[FieldError]) -> None:
+def _forbid_token_projections(spec: Object, errors: list[FieldError]) -> None:
     for position, volume in enumerate(spec.get("volumes") or ()):
         for number, source in enumerate((volume.get("projected") or {}).get("sources") or ()):
             if source.get("serviceAccountToken") is not None:
@@ -88,9 +88,9 @@ def validate_new_pod(pod: Object) -> list[FieldError]:
     return errors
 
 
-def validate_template(template: Object, path: Path, always: str = "") -> list[FieldError]:
-    """Validates a PodTemplateSpec. If the owning kind requires ``restartPolicy: Always``, ``always`` is its name for
-    error messages."""
+def validate_template(template: Object, path: Path, owner_kind: str = "") -> list[FieldError]:
+    """Validates a PodTemplateSpec. If the owning kind requires ``restartPolicy: Always``, ``owner_kind`` is its name
+    for error messages."""
     meta, spec = template.get("metadata") or {}, template.get("spec") or {}
     errors = validate_labels(meta.get("labels") or {}, path.child("labels"))
     errors.extend(validate_annotations(meta.get("annotations") or {}, path.child("annotations")))
@@ -99,11 +99,11 @@ def validate_template(template: Object, path: Path, always: str = "") -> list[Fi
     if spec.get("ephemeralContainers"):
         text = "ephemeral containers not allowed in pod template"
         errors.append(forbidden(place.child("ephemeralContainers"), text))
-    if always:
+    if owner_kind:
         if spec.get("restartPolicy") != "Always":
             errors.append(not_supported(place.child("restartPolicy"), spec.get("restartPolicy") or "", ("Always",)))
         if spec.get("activeDeadlineSeconds") is not None:
-            text = f"activeDeadlineSeconds in {always} is not Supported"
+            text = f"activeDeadlineSeconds in {owner_kind} is not Supported"
             errors.append(forbidden(place.child("activeDeadlineSeconds"), text))
     return errors
 
@@ -112,7 +112,7 @@ def validate_pod_spec(spec: Object, path: Path, *, is_pod: bool = False) -> list
     """Validates the spec of a pod, or of a template if ``is_pod`` is false. The errors are in upstream's order."""
     volumes, errors = validate_volumes(spec.get("volumes") or [], path.child("volumes"))
     if claims := spec.get("resourceClaims"):
-        errors.extend(validate_claims(claims, path.child("resourceClaims")))
+        errors.extend(validate_resource_claims(claims, path.child("resourceClaims")))
     errors.extend(validate_containers(spec, volumes, path))
     if spec.get("hostNetwork"):
         _validate_host_network(spec, path, errors, is_pod)
@@ -121,7 +121,7 @@ def validate_pod_spec(spec: Object, path: Path, *, is_pod: bool = False) -> list
         errors.append(not_supported(path.child("restartPolicy"), restart, RESTART_POLICIES))
     if dns not in DNS_POLICIES:
         errors.append(not_supported(path.child("dnsPolicy"), dns, DNS_POLICIES))
-    for key, validate in _PARTS:
+    for key, validate in _FIELD_VALIDATORS:
         part = spec.get(key)
         if part:
             errors.extend(validate(part, path.child(key)))
@@ -131,20 +131,20 @@ def validate_pod_spec(spec: Object, path: Path, *, is_pod: bool = False) -> list
         errors.extend(validate_dns(spec.get("dnsConfig"), dns, path.child("dnsConfig")))
     if uses_windows(spec):
         errors.extend(validate_windows_host_process(spec, path))
-    if not _RARE.isdisjoint(spec):
-        _validate_rare(spec, path, errors)
+    if not _RARE_FIELDS.isdisjoint(spec):
+        _validate_rare_fields(spec, path, errors)
     return errors
 
 
-def _validate_rare(spec: Object, path: Path, errors: list[FieldError]) -> None:
+def _validate_rare_fields(spec: Object, path: Path, errors: list[FieldError]) -> None:
     """Validates fields that few pods set, some of which depend on other fields."""
     if spec.get("shareProcessNamespace") and spec.get("hostPID"):
         text = "ShareProcessNamespace and HostPID cannot both be enabled"
         errors.append(invalid(path.child("shareProcessNamespace"), True, text))
     if spec.get("hostUsers") is False:
-        errors.extend(validate_own_users(spec, path))
+        errors.extend(validate_user_namespace(spec, path))
     if spec.get("hostnameOverride") is not None:
-        errors.extend(_override_errors(spec, spec["hostnameOverride"], path.child("hostnameOverride")))
+        errors.extend(_validate_hostname_override(spec, spec["hostnameOverride"], path.child("hostnameOverride")))
     deadline = spec.get("activeDeadlineSeconds")
     if deadline is not None and not 1 <= deadline <= MAX_INT32:
         text = f"must be between 1 and {MAX_INT32}, inclusive"
@@ -153,7 +153,7 @@ def _validate_rare(spec: Object, path: Path, errors: list[FieldError]) -> None:
     if preemption is not None and preemption not in _PREEMPTION:
         errors.append(not_supported(path.child("preemptionPolicy"), preemption, _PREEMPTION))
     if (runtime := spec.get("runtimeClassName")) is not None:
-        errors.extend(invalid(path.child("runtimeClassName"), runtime, text) for text in dns_subdomain(runtime))
+        errors.extend(invalid(path.child("runtimeClassName"), runtime, text) for text in check_dns_subdomain(runtime))
     if "overhead" in spec:
         errors.extend(validate_resources({"limits": spec["overhead"]}, path.child("overhead")))
     if "os" in spec:
@@ -164,14 +164,14 @@ def _validate_rare(spec: Object, path: Path, errors: list[FieldError]) -> None:
             errors.append(not_supported(path.child("os"), system, _SYSTEMS))
 
 
-def _override_errors(spec: Object, name: str, path: Path) -> list[FieldError]:
+def _validate_hostname_override(spec: Object, name: str, path: Path) -> list[FieldError]:
     errors: list[FieldError] = []
     for key in ("setHostnameAsFQDN", "hostNetwork"):
         if spec.get(key):
             errors.append(forbidden(path, f"may not be specified when {key} is true"))
     if len(name) > MAX_HOSTNAME:
         errors.append(too_long(path, MAX_HOSTNAME))
-    return [*errors, *(invalid(path, name, text) for text in dns_subdomain(name))]
+    return [*errors, *(invalid(path, name, text) for text in check_dns_subdomain(name))]
 
 
 _HOST_PORT_TEXT = "must match `containerPort` when `hostNetwork` is true"
@@ -187,30 +187,30 @@ def _validate_host_network(spec: Object, path: Path, errors: list[FieldError], i
                 errors.append(invalid(place.child("hostPort"), used, _HOST_PORT_TEXT))
 
 
-def _named(rule: NameRule) -> Callable[[str, Path], list[FieldError]]:
-    def validate(name: str, path: Path) -> list[FieldError]:
+def _make_name_validator(rule: NameRule) -> Callable[[str, Path], list[FieldError]]:
+    def validate_name(name: str, path: Path) -> list[FieldError]:
         return [invalid(path, name, text) for text in rule(name)]
 
-    return validate
+    return validate_name
 
 
-def _validate_gates(gates: list[Object], path: Path) -> list[FieldError]:
+def _validate_scheduling_gates(gates: list[Object], path: Path) -> list[FieldError]:
     errors: list[FieldError] = []
     seen: set[str] = set()
     for position, gate in enumerate(gates):
         name = gate.get("name") or ""
-        errors.extend(invalid(path.index(position), name, text) for text in label_key(name))
+        errors.extend(invalid(path.index(position), name, text) for text in check_label_key(name))
         if name in seen:
             errors.append(duplicate(path.index(position), name))
         seen.add(name)
     return errors
 
 
-def _validate_readiness(gates: list[Object], path: Path) -> list[FieldError]:
+def _validate_readiness_gates(gates: list[Object], path: Path) -> list[FieldError]:
     return [
         invalid(path.index(position).child("conditionType"), gate.get("conditionType") or "", text)
         for position, gate in enumerate(gates)
-        for text in label_key(gate.get("conditionType") or "")
+        for text in check_label_key(gate.get("conditionType") or "")
     ]
 
 
@@ -218,18 +218,18 @@ def _validate_host_aliases(aliases: list[Object], path: Path) -> list[FieldError
     errors: list[FieldError] = []
     for position, alias in enumerate(aliases):
         address = alias.get("ip") or ""
-        if not is_address(address):
+        if not is_ip_address(address):
             errors.append(invalid(path.index(position).child("ip"), address, ADDRESS_TEXT))
         for number, name in enumerate(alias.get("hostnames") or ()):
             place = path.index(position).child("hostnames").index(number)
-            errors.extend(invalid(place, name, text) for text in dns_subdomain(name))
+            errors.extend(invalid(place, name, text) for text in check_dns_subdomain(name))
     return errors
 
 
 ADDRESS_TEXT = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
 
 
-def is_address(text: str) -> bool:
+def is_ip_address(text: str) -> bool:
     """Whether the text is an IPv4 or IPv6 address without a zone."""
     try:
         ip_address(text)
@@ -238,23 +238,23 @@ def is_address(text: str) -> bool:
     return "%" not in text
 
 
-_PARTS = (
+_FIELD_VALIDATORS = (
     ("resources", validate_resources),
     ("nodeSelector", validate_labels),
     ("securityContext", validate_pod_security),
     ("affinity", validate_affinity),
-    ("readinessGates", _validate_readiness),
-    ("schedulingGates", _validate_gates),
-    ("topologySpreadConstraints", validate_spread),
-    ("serviceAccountName", _named(dns_subdomain)),
-    ("nodeName", _named(dns_subdomain)),
-    ("hostname", _named(dns_label)),
-    ("subdomain", _named(dns_label)),
+    ("readinessGates", _validate_readiness_gates),
+    ("schedulingGates", _validate_scheduling_gates),
+    ("topologySpreadConstraints", validate_topology_spread),
+    ("serviceAccountName", _make_name_validator(check_dns_subdomain)),
+    ("nodeName", _make_name_validator(check_dns_subdomain)),
+    ("hostname", _make_name_validator(check_dns_label)),
+    ("subdomain", _make_name_validator(check_dns_label)),
     ("tolerations", validate_tolerations),
     ("hostAliases", _validate_host_aliases),
-    ("priorityClassName", _named(dns_subdomain)),
+    ("priorityClassName", _make_name_validator(check_dns_subdomain)),
 )
-_RARE = frozenset(
+_RARE_FIELDS = frozenset(
     (
         *("shareProcessNamespace", "hostUsers", "hostnameOverride", "activeDeadlineSeconds", "preemptionPolicy"),
         *("overhead", "os", "runtimeClassName"),

@@ -7,8 +7,8 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.api.cells import columns, container_cells, labels_text, name_of
-from orchestrator.api.core.disabled_fields import OF_POD, DisabledFields
+from orchestrator.api.cells import build_container_cells, format_labels, name_of, parse_columns
+from orchestrator.api.core.disabled_fields import POD_DISABLED_FIELDS, DisabledFields
 from orchestrator.api.core.label_keys import merge_label_keys
 from orchestrator.api.core.pod_class import qos_class
 from orchestrator.api.core.pod_defaults import default_pod, default_pod_status, default_template
@@ -23,10 +23,10 @@ from orchestrator.api.workload_rules import WorkloadRules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path
 
-_OF_TEMPLATE = DisabledFields(("template", "spec"))
+_TEMPLATE_DISABLED_FIELDS = DisabledFields(("template", "spec"))
 
 
-def _pending(pod: Object) -> Object:
+def _build_pending_status(pod: Object) -> Object:
     spec = pod["spec"]
     status: Object = {"phase": "Pending"}
     if spec.get("schedulingGates"):
@@ -44,15 +44,15 @@ def _pending(pod: Object) -> Object:
     return status
 
 
-def _create_pod(pod: Object) -> None:
-    OF_POD.create(pod)
+def _prepare_for_create(pod: Object) -> None:
+    POD_DISABLED_FIELDS.drop_on_create(pod)
     merge_label_keys(pod)
     if "resources" in (spec := pod["spec"]):
         default_pod_resources(spec)
         pod["status"]["qosClass"] = qos_class(spec)
 
 
-def _complete_status(obj: Object) -> None:
+def _fill_status_defaults(obj: Object) -> None:
     """Add the zero values that Go writes for conditions and container statuses, and complete ``podIP`` and
     ``podIPs``."""
     status = obj.get("status")
@@ -76,8 +76,9 @@ def _complete_status(obj: Object) -> None:
     default_pod_status(status)
 
 
-def _keep_in_status(new: Object, old: Object) -> None:
-    """A status write cannot change the owners, and keeps the QoS class and claim statuses if they are missing."""
+def _prepare_for_status_update(new: Object, old: Object) -> None:
+    """Prepares a status update: keeps the stored owners, and the stored QoS class and claim statuses if they are
+    missing."""
     meta, old_meta = new["metadata"], old["metadata"]
     if "ownerReferences" in old_meta:
         meta["ownerReferences"] = old_meta["ownerReferences"]
@@ -91,32 +92,33 @@ def _keep_in_status(new: Object, old: Object) -> None:
             status[key] = old_status[key]
 
 
-class _Addressed(msgspec.Struct):
+class _PodIpStatus(msgspec.Struct):
     podIP: str = ""
 
 
-_plain_address = re.compile(r"(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}").fullmatch
-_addressed = msgspec.msgpack.Decoder(_Addressed).decode
+_is_plain_ipv4 = re.compile(r"(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}").fullmatch
+_decode_pod_ip_status = msgspec.msgpack.Decoder(_PodIpStatus).decode
 
 
-def _own_address(status: bytes) -> str:
+def _read_pod_ip(status: bytes) -> str:
     """The ``podIP`` of an encoded status if it is obviously valid, otherwise ""."""
-    address = _addressed(status).podIP
-    return address if _plain_address(address) else ""
+    address = _decode_pod_ip_status(status).podIP
+    return address if _is_plain_ipv4(address) else ""
 
 
-def grace_seconds(pod: Object, asked: int | None) -> int:
-    """Seconds before a deleted pod may be removed: as asked, or from its spec. 0 if it has no node or has finished."""
+def grace_seconds(pod: Object, requested: int | None) -> int:
+    """Seconds before a deleted pod may be removed: as requested, or from its spec. 0 if it has no node or has
+    finished."""
     spec = pod.get("spec") or {}
     if not spec.get("nodeName") or (pod.get("status") or {}).get("phase") in ("Failed", "Succeeded"):
         return 0
-    seconds = asked if asked is not None else spec.get("terminationGracePeriodSeconds")
+    seconds = requested if requested is not None else spec.get("terminationGracePeriodSeconds")
     if seconds is None:
         return 0
     return 1 if seconds < 0 else int(seconds)
 
 
-def pod_fields(pod: Object) -> dict[str, str]:
+def pod_selectable_fields(pod: Object) -> dict[str, str]:
     spec, status = pod.get("spec") or {}, pod.get("status") or {}
     addresses = status.get("podIPs")
     return {
@@ -135,10 +137,10 @@ def _default_pod_template(obj: Object) -> None:
     default_template(obj.setdefault("template", {}))
 
 
-def _template_row(obj: Object, now: float) -> list[Any]:
+def _build_template_row(obj: Object, now: float) -> list[Any]:
     template = obj.get("template") or {}
     labels = (template.get("metadata") or {}).get("labels")
-    return [name_of(obj), *container_cells(template.get("spec")), labels_text(labels)]
+    return [name_of(obj), *build_container_cells(template.get("spec")), format_labels(labels)]
 
 
 RULES = (
@@ -146,21 +148,21 @@ RULES = (
         group="",
         kind="Pod",
         has_status=True,
-        initial_status=_pending,
-        counts=spec_changed,
+        initial_status=_build_pending_status,
+        bumps_generation=spec_changed,
         index=("spec.nodeName",),
         default=default_pod,
-        create=_create_pod,
-        update=OF_POD.update,
-        status=_keep_in_status,
+        create=_prepare_for_create,
+        update=POD_DISABLED_FIELDS.drop_on_update,
+        status=_prepare_for_status_update,
         check=validate_pod,
         check_new=validate_new_pod,
         check_status=validate_pod_status,
         warn=pod_warnings,
-        complete=_complete_status,
+        complete=_fill_status_defaults,
         check_update=validate_pod_update,
-        own_address=_own_address,
-        own_fields=pod_fields,
+        own_address=_read_pod_ip,
+        own_fields=pod_selectable_fields,
         columns=POD_COLUMNS,
         row=pod_row,
         row_conditions=pod_row_conditions,
@@ -169,13 +171,13 @@ RULES = (
     WorkloadRules(
         group="",
         kind="PodTemplate",
-        counts=lambda new, old: new.get("template") != old.get("template"),
+        bumps_generation=lambda new, old: new.get("template") != old.get("template"),
         default=_default_pod_template,
-        create=_OF_TEMPLATE.create,
-        update=_OF_TEMPLATE.update,
+        create=_TEMPLATE_DISABLED_FIELDS.drop_on_create,
+        update=_TEMPLATE_DISABLED_FIELDS.drop_on_update,
         warn=template_warnings("template"),
         check=lambda obj: validate_template(obj.get("template") or {}, Path("template")),
-        columns=columns("Name", "Containers", "Images", "Pod Labels"),
-        row=_template_row,
+        columns=parse_columns("Name", "Containers", "Images", "Pod Labels"),
+        row=_build_template_row,
     ),
 )

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from orchestrator.api.certificates import MAX_KUBERNETES_SECONDS, MAX_POD_SECONDS, MIN_POD_SECONDS, check_signer
-from orchestrator.api.core.local_paths import file_path
+from orchestrator.api.certificates import MAX_KUBERNETES_SECONDS, MAX_POD_SECONDS, MIN_POD_SECONDS, validate_signer_name
+from orchestrator.api.core.local_paths import validate_volume_file_path
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required
 from orchestrator.apimachinery.selectors import validate_label_selector
@@ -22,18 +22,18 @@ def validate_projected(volume: Object, path: Path) -> list[FieldError]:
     for position, source in enumerate(volume.get("sources") or ()):
         place = path.child("sources").index(position)
         for kind, body in source.items():
-            errors.extend(_source_errors(kind, body, path, place.child(kind)))
-            for target in _targets(kind, body):
+            errors.extend(_validate_projection_source(kind, body, path, place.child(kind)))
+            for target in _iter_target_paths(kind, body):
                 if target in written:
-                    shown = body.get("name") if kind in ("secret", "configMap") else target
-                    errors.append(invalid(path, shown, "conflicting duplicate paths"))
+                    reported_value = body.get("name") if kind in ("secret", "configMap") else target
+                    errors.append(invalid(path, reported_value, "conflicting duplicate paths"))
                 written.add(target)
         if len(source) > 1:
             errors.append(forbidden(place, "may not specify more than 1 volume type per source"))
     return errors
 
 
-def _targets(kind: str, body: Object) -> Iterator[str]:
+def _iter_target_paths(kind: str, body: Object) -> Iterator[str]:
     """The file paths that a source declares. A token's path is left out, so it may equal that of another file."""
     paths = [item.get("path") for item in body.get("items") or ()]
     if kind == "clusterTrustBundle":
@@ -43,39 +43,39 @@ def _targets(kind: str, body: Object) -> Iterator[str]:
     yield from (path for path in paths if path)
 
 
-def _source_errors(kind: str, body: Object, volume: Path, path: Path) -> list[FieldError]:
+def _validate_projection_source(kind: str, body: Object, volume: Path, path: Path) -> list[FieldError]:
     match kind:
         case "secret" | "configMap":
             missing = [] if body.get("name") else [required(path.child("name"))]
-            return missing + _items(body, path, keyed=True)
+            return missing + _validate_items(body, path, keyed=True)
         case "downwardAPI":
-            return _items(body, path, keyed=False)
+            return _validate_items(body, path, keyed=False)
         case "serviceAccountToken":
-            return _token(body, volume, path)
+            return _validate_token_projection(body, volume, path)
         case "clusterTrustBundle":
-            return _trust_bundle(body, path)
+            return _validate_trust_bundle(body, path)
         case "podCertificate":
-            return _certificate(body, path)
+            return _validate_pod_certificate(body, path)
     return []
 
 
-def _items(body: Object, path: Path, *, keyed: bool) -> list[FieldError]:
+def _validate_items(body: Object, path: Path, *, keyed: bool) -> list[FieldError]:
     errors: list[FieldError] = []
     for position, item in enumerate(body.get("items") or ()):
         place = path.child("items").index(position)
         if keyed and not item.get("key"):
             errors.append(required(place.child("key")))
-        errors += _file(item.get("path"), place.child("path"))
+        errors += _validate_required_file_path(item.get("path"), place.child("path"))
     return errors
 
 
-def _file(target: str | None, path: Path) -> list[FieldError]:
+def _validate_required_file_path(target: str | None, path: Path) -> list[FieldError]:
     if not target:
         return [required(path)]
-    return file_path(target, path)
+    return validate_volume_file_path(target, path)
 
 
-def _token(body: Object, volume: Path, path: Path) -> list[FieldError]:
+def _validate_token_projection(body: Object, volume: Path, path: Path) -> list[FieldError]:
     errors, seconds = [], body.get("expirationSeconds")
     if seconds is None:
         errors.append(required(path.child("expirationSeconds")))
@@ -85,10 +85,10 @@ def _token(body: Object, volume: Path, path: Path) -> list[FieldError]:
     elif seconds > MAX_TOKEN_SECONDS:
         text = "may not specify a duration larger than 2^32 seconds"
         errors.append(invalid(path.child("expirationSeconds"), seconds, text))
-    return errors + _file(body.get("path"), volume.child("path"))
+    return errors + _validate_required_file_path(body.get("path"), volume.child("path"))
 
 
-def _trust_bundle(body: Object, path: Path) -> list[FieldError]:
+def _validate_trust_bundle(body: Object, path: Path) -> list[FieldError]:
     name, signer = body.get("name"), body.get("signerName")
     errors: list[FieldError] = []
     if name is not None and signer is not None:
@@ -100,29 +100,29 @@ def _trust_bundle(body: Object, path: Path) -> list[FieldError]:
             text = "labelSelector must be unset if name is specified"
             errors.append(invalid(path.child("labelSelector"), body["labelSelector"], text))
     elif signer is not None:
-        errors += check_signer(signer, path.child("signerName"))
+        errors += validate_signer_name(signer, path.child("signerName"))
         errors += validate_label_selector(body.get("labelSelector"), path.child("labelSelector"))
     else:
         errors.append(required(path, "either name or signerName must be specified"))
-    return errors + _file(body.get("path"), path.child("path"))
+    return errors + _validate_required_file_path(body.get("path"), path.child("path"))
 
 
-def _certificate(body: Object, path: Path) -> list[FieldError]:
+def _validate_pod_certificate(body: Object, path: Path) -> list[FieldError]:
     signer = body.get("signerName") or ""
-    errors = check_signer(signer, path.child("signerName"))
+    errors = validate_signer_name(signer, path.child("signerName"))
     if body.get("keyType") not in KEY_TYPES:
         errors.append(not_supported(path.child("keyType"), body.get("keyType") or "", KEY_TYPES))
     seconds = body.get("maxExpirationSeconds")
     domain = signer.partition("/")[0]
-    is_own = domain == KUBERNETES_DOMAIN or domain.endswith(f".{KUBERNETES_DOMAIN}")
-    most = MAX_KUBERNETES_SECONDS if is_own else MAX_POD_SECONDS
-    if seconds is not None and not MIN_POD_SECONDS <= seconds <= most:
-        bound = f">= {MIN_POD_SECONDS}" if seconds < MIN_POD_SECONDS else f"<= {most}"
+    is_kubernetes_signer = domain == KUBERNETES_DOMAIN or domain.endswith(f".{KUBERNETES_DOMAIN}")
+    max_seconds = MAX_KUBERNETES_SECONDS if is_kubernetes_signer else MAX_POD_SECONDS
+    if seconds is not None and not MIN_POD_SECONDS <= seconds <= max_seconds:
+        bound = f">= {MIN_POD_SECONDS}" if seconds < MIN_POD_SECONDS else f"<= {max_seconds}"
         text = f"if provided, maxExpirationSeconds must be {bound}"
         errors.append(invalid(path.child("maxExpirationSeconds"), seconds, text))
-    given = [name for name in CERTIFICATE_PATHS if body.get(name)]
-    if not given:
+    present_keys = [name for name in CERTIFICATE_PATHS if body.get(name)]
+    if not present_keys:
         errors.append(required(path, "specify at least one of credentialBundlePath, keyPath, and certificateChainPath"))
-    for name in given:
-        errors += _file(body[name], path.child(name))
+    for name in present_keys:
+        errors += _validate_required_file_path(body[name], path.child(name))
     return errors

@@ -6,7 +6,12 @@ from collections.abc import Collection
 from functools import lru_cache
 from typing import Any
 
-from orchestrator.api.core.resource_names import HUGE_PAGES, container_resource_name, may_overcommit, resource_amount
+from orchestrator.api.core.resource_names import (
+    HUGE_PAGES,
+    may_overcommit,
+    validate_container_resource_name,
+    validate_resource_amount,
+)
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     ErrorType,
@@ -18,10 +23,10 @@ from orchestrator.apimachinery.field import (
     not_supported,
     required,
 )
-from orchestrator.apimachinery.names import dns_label
-from orchestrator.apimachinery.quantity import REMEMBERED, QuantityError, compare
+from orchestrator.apimachinery.names import check_dns_label
+from orchestrator.apimachinery.quantity import CACHE_SIZE, QuantityError, compare_quantities
 
-_PLAIN = frozenset(("cpu", "memory", "ephemeral-storage"))
+_STANDARD_RESOURCES = frozenset(("cpu", "memory", "ephemeral-storage"))
 """Standard resource names, which are valid without further checks."""
 _RESIZABLE = ("cpu", "memory")
 _RESIZE = ("NotRequired", "RestartContainer")
@@ -32,16 +37,16 @@ def validate_resources(resources: Object, path: Path, claims: Collection[str] = 
     errors: list[FieldError] = []
     limits, requests = resources.get("limits") or {}, resources.get("requests") or {}
     for name, amount in limits.items():
-        if name not in _PLAIN or not _is_amount(amount):
+        if name not in _STANDARD_RESOURCES or not _is_non_negative_quantity(amount):
             _validate_amount(name, amount, path.child("limits").key(name), errors)
     for name, amount in requests.items():
-        if name not in _PLAIN or not _is_amount(amount):
+        if name not in _STANDARD_RESOURCES or not _is_non_negative_quantity(amount):
             _validate_amount(name, amount, path.child("requests").key(name), errors)
         if name not in limits:
-            if name not in _PLAIN and not may_overcommit(name):
+            if name not in _STANDARD_RESOURCES and not may_overcommit(name):
                 errors.append(required(path.child("limits"), "Limit must be set for non overcommitable resources"))
         elif limits[name] != amount:
-            errors.extend(_exceeding(name, amount, limits[name], path.child("requests")))
+            errors.extend(_validate_request_against_limit(name, amount, limits[name], path.child("requests")))
     names = limits.keys() | requests.keys()
     if names.isdisjoint(_RESIZABLE) and any(name.startswith(HUGE_PAGES) for name in names):
         errors.append(forbidden(path, "HugePages require cpu or memory"))
@@ -50,42 +55,42 @@ def validate_resources(resources: Object, path: Path, claims: Collection[str] = 
     return errors
 
 
-@lru_cache(REMEMBERED)
-def _is_amount(amount: Any) -> bool:
+@lru_cache(CACHE_SIZE)
+def _is_non_negative_quantity(amount: Any) -> bool:
     try:
-        return compare(amount, "0") >= 0
+        return compare_quantities(amount, "0") >= 0
     except QuantityError:
         return False
 
 
 def _validate_amount(name: str, amount: Any, path: Path, errors: list[FieldError]) -> None:
-    errors.extend(container_resource_name(name, path))
-    errors.extend(resource_amount(name, amount, path))
+    errors.extend(validate_container_resource_name(name, path))
+    errors.extend(validate_resource_amount(name, amount, path))
 
 
-def _exceeding(name: str, amount: Any, limit: Any, path: Path) -> list[FieldError]:
+def _validate_request_against_limit(name: str, amount: Any, limit: Any, path: Path) -> list[FieldError]:
     try:
-        difference = compare(amount, limit)
+        difference = compare_quantities(amount, limit)
     except QuantityError:
         return []  # the validation of the quantity itself reports this error
-    if difference and name not in _PLAIN and not may_overcommit(name):
+    if difference and name not in _STANDARD_RESOURCES and not may_overcommit(name):
         return [invalid(path, str(amount), f"must be equal to {name} limit of {limit}")]
     return (
         [invalid(path, str(amount), f"must be less than or equal to {name} limit of {limit}")] if difference > 0 else []
     )
 
 
-def _validate_claims(used: list[Object], claims: Collection[str], path: Path) -> list[FieldError]:
+def _validate_claims(references: list[Object], claims: Collection[str], path: Path) -> list[FieldError]:
     errors: list[FieldError] = []
     seen: set[str] = set()
-    for position, each in enumerate(used):
-        place, name, request = path.index(position), each.get("name") or "", each.get("request") or ""
+    for position, reference in enumerate(references):
+        place, name, request = path.index(position), reference.get("name") or "", reference.get("request") or ""
         if not name:
             errors.append(required(place))
             continue
         key = f"{name}/{request}" if request else name
         if request:
-            errors.extend(invalid(place.child("request"), request, text) for text in dns_label(request))
+            errors.extend(invalid(place.child("request"), request, text) for text in check_dns_label(request))
         if name in seen:
             errors.append(duplicate(place, name))
         elif key in seen or (not request and any(other.startswith(f"{name}/") for other in seen)):
@@ -102,8 +107,8 @@ def validate_resize_policy(policies: list[Object], path: Path, restart: str) -> 
     """Validates a container's ``resizePolicy``. ``restart`` is the pod's restart policy."""
     errors: list[FieldError] = []
     seen: set[str] = set()
-    for position, each in enumerate(policies):
-        name, policy = each.get("resourceName") or "", each.get("restartPolicy") or ""
+    for position, entry in enumerate(policies):
+        name, policy = entry.get("resourceName") or "", entry.get("restartPolicy") or ""
         if name in seen:
             errors.append(duplicate(path.index(position), name))
         seen.add(name)

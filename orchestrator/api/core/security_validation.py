@@ -13,9 +13,9 @@ _GROUPS = ("Merge", "Strict")
 _LABELS = ("MountOption", "Recursive")
 
 
-def validate_security(security: Object, path: Path, *, shares_users: bool = True) -> list[FieldError]:
+def validate_container_security(security: Object, path: Path, *, shares_users: bool = True) -> list[FieldError]:
     """Validates a container's security context. ``shares_users``: the pod runs in the node's user namespace."""
-    errors = _ids(security, path, "runAsUser", "runAsGroup")
+    errors = _validate_id_ranges(security, path, "runAsUser", "runAsGroup")
     mount = security.get("procMount")
     if mount is not None and mount not in ("Default", "Unmasked"):
         errors.append(not_supported(path.child("procMount"), mount, ("Default", "Unmasked")))
@@ -29,35 +29,37 @@ def validate_security(security: Object, path: Path, *, shares_users: bool = True
         if "CAP_SYS_ADMIN" in ((security.get("capabilities") or {}).get("add") or ()):
             text = "cannot set `allowPrivilegeEscalation` to false and `capabilities.Add` CAP_SYS_ADMIN"
             errors.append(invalid(path, security, text))
-    errors.extend(_app_armor(security.get("appArmorProfile"), path.child("appArmorProfile")))
+    errors.extend(_validate_app_armor(security.get("appArmorProfile"), path.child("appArmorProfile")))
     return errors
 
 
 def validate_pod_security(security: Object, path: Path) -> list[FieldError]:
     """Validates a pod's security context, except its sysctls."""
-    errors = _ids(security, path, "fsGroup", "runAsUser", "runAsGroup")
+    errors = _validate_id_ranges(security, path, "fsGroup", "runAsUser", "runAsGroup")
     for position, number in enumerate(security.get("supplementalGroups") or ()):
         if not 0 <= number <= MAX_ID:
-            errors.append(_beyond(path.child("supplementalGroups").index(position), number))
+            errors.append(_build_id_range_error(path.child("supplementalGroups").index(position), number))
     change = security.get("fsGroupChangePolicy")
     if change not in (None, *_CHANGES):
         errors.append(not_supported(path.child("fsGroupChangePolicy"), change, _CHANGES))
     errors.extend(validate_seccomp(security.get("seccompProfile"), path.child("seccompProfile")))
-    errors.extend(_app_armor(security.get("appArmorProfile"), path.child("appArmorProfile")))
+    errors.extend(_validate_app_armor(security.get("appArmorProfile"), path.child("appArmorProfile")))
     for key, known in (("supplementalGroupsPolicy", _GROUPS), ("seLinuxChangePolicy", _LABELS)):
         if security.get(key) not in (None, *known):
             errors.append(not_supported(path.child(key), security[key], known))
     return errors
 
 
-def _ids(security: Object, path: Path, *keys: str) -> list[FieldError]:
-    found = ((key, security.get(key)) for key in keys)
+def _validate_id_ranges(security: Object, path: Path, *keys: str) -> list[FieldError]:
+    ids = ((key, security.get(key)) for key in keys)
     return [
-        _beyond(path.child(key), number) for key, number in found if number is not None and not 0 <= number <= MAX_ID
+        _build_id_range_error(path.child(key), number)
+        for key, number in ids
+        if number is not None and not 0 <= number <= MAX_ID
     ]
 
 
-def _beyond(path: Path, number: int) -> FieldError:
+def _build_id_range_error(path: Path, number: int) -> FieldError:
     return invalid(path, number, f"must be between 0 and {MAX_ID}, inclusive")
 
 
@@ -83,7 +85,7 @@ def validate_seccomp(profile: Object | None, path: Path) -> list[FieldError]:
     return errors
 
 
-def _app_armor(profile: Object | None, path: Path) -> list[FieldError]:
+def _validate_app_armor(profile: Object | None, path: Path) -> list[FieldError]:
     if profile is None:
         return []
     kind, local, place = profile.get("type"), profile.get("localhostProfile"), path.child("localhostProfile")
@@ -100,24 +102,27 @@ def _app_armor(profile: Object | None, path: Path) -> list[FieldError]:
 
 
 def uses_windows(spec: Object) -> bool:
-    contexts = [spec.get("securityContext"), *(each.get("securityContext") for each in spec.get("containers") or ())]
+    contexts = [
+        spec.get("securityContext"),
+        *(container.get("securityContext") for container in spec.get("containers") or ()),
+    ]
     return any("windowsOptions" in context for context in contexts if context)
 
 
 def validate_windows_host_process(spec: Object, path: Path) -> list[FieldError]:
     """Validates Windows ``hostProcess``: all containers set it or none does, and it requires the host network."""
-    whole = ((spec.get("securityContext") or {}).get("windowsOptions") or {}).get("hostProcess")
-    own = [
-        (path.child(key).index(position), _own_host_process(each))
+    pod_value = ((spec.get("securityContext") or {}).get("windowsOptions") or {}).get("hostProcess")
+    container_values = [
+        (path.child(key).index(position), _read_host_process(container))
         for key in ("initContainers", "containers", "ephemeralContainers")
-        for position, each in enumerate(spec.get(key) or ())
+        for position, container in enumerate(spec.get(key) or ())
     ]
     errors: list[FieldError] = []
-    for place, value in own:
-        if whole is not None and value is not None and whole != value:
-            text = f"pod hostProcess value must be identical if both are specified, was {str(whole).lower()}"
+    for place, value in container_values:
+        if pod_value is not None and value is not None and pod_value != value:
+            text = f"pod hostProcess value must be identical if both are specified, was {str(pod_value).lower()}"
             errors.append(invalid(place.child("securityContext", "windowsOptions", "hostProcess"), value, text))
-    used = [bool(whole if value is None else value) for _, value in own]
+    used = [bool(pod_value if value is None else value) for _, value in container_values]
     if any(used):
         if not all(used):
             text = "If pod contains any hostProcess containers then all containers must be HostProcess containers"
@@ -128,12 +133,15 @@ def validate_windows_host_process(spec: Object, path: Path) -> list[FieldError]:
     return errors
 
 
-def _own_host_process(container: Object) -> bool | None:
-    found: bool | None = ((container.get("securityContext") or {}).get("windowsOptions") or {}).get("hostProcess")
-    return found
+def _read_host_process(container: Object) -> bool | None:
+    host_process: bool | None = ((container.get("securityContext") or {}).get("windowsOptions") or {}).get(
+        "hostProcess"
+    )
+    return host_process
 
 
-def validate_own_users(spec: Object, path: Path) -> list[FieldError]:
-    """A pod with users of its own (``hostUsers: false``) cannot share these namespaces of the node."""
+def validate_user_namespace(spec: Object, path: Path) -> list[FieldError]:
+    """Validates that a pod with its own user namespace (``hostUsers: false``) does not share the node's network, PID or
+    IPC namespace."""
     shared = (("hostNetwork", "hostNetwork"), ("hostPID", "HostPID"), ("hostIPC", "HostIPC"))
     return [forbidden(path.child(name), "when `hostUsers` is false") for key, name in shared if spec.get(key)]

@@ -4,30 +4,30 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.api.cells import NONE, age_of, columns, labels_text, name_of
+from orchestrator.api.cells import NONE, format_labels, format_object_age, name_of, parse_columns
 from orchestrator.apimachinery.encoded import Object
 
-SERVICE_COLUMNS = columns("Name", "Type", "Cluster-IP", "External-IP", "Port(s)", "Age", "Selector*")
-ENDPOINTS_COLUMNS = columns("Name", "Endpoints", "Age")
-_SHOWN = 3
+SERVICE_COLUMNS = parse_columns("Name", "Type", "Cluster-IP", "External-IP", "Port(s)", "Age", "Selector*")
+ENDPOINTS_COLUMNS = parse_columns("Name", "Endpoints", "Age")
+_MAX_LISTED_ENDPOINTS = 3
 
 
 def service_row(obj: Object, now: float) -> list[Any]:
     spec = obj.get("spec") or {}
     addresses = spec.get("clusterIPs") or [spec.get("clusterIP") or NONE]
-    ports = ",".join(map(_port, spec.get("ports") or ()))
+    ports = ",".join(map(_format_port, spec.get("ports") or ()))
     return [
         name_of(obj),
         spec.get("type") or "",
         addresses[0],
-        _external(spec, obj.get("status") or {}),
+        _format_external_ips(spec, obj.get("status") or {}),
         ports or NONE,
-        age_of(obj, now),
-        labels_text(spec.get("selector")),
+        format_object_age(obj, now),
+        format_labels(spec.get("selector")),
     ]
 
 
-def _port(port: Object) -> str:
+def _format_port(port: Object) -> str:
     number = f"{port['port']}:{port['nodePort']}" if port.get("nodePort") else str(port.get("port"))
     return f"{number}/{port.get('protocol', '')}"
 
@@ -35,10 +35,10 @@ def _port(port: Object) -> str:
 def balancer_addresses(status: Object) -> list[str]:
     """The addresses and host names of the load balancer, sorted."""
     ingress = (status.get("loadBalancer") or {}).get("ingress") or ()
-    return sorted({each.get("ip") or each.get("hostname") or "" for each in ingress} - {""})
+    return sorted({entry.get("ip") or entry.get("hostname") or "" for entry in ingress} - {""})
 
 
-def _external(spec: Object, status: Object) -> str:
+def _format_external_ips(spec: Object, status: Object) -> str:
     kind, external = spec.get("type"), list(spec.get("externalIPs") or ())
     if kind == "ExternalName":
         return str(spec.get("externalName") or "")
@@ -48,10 +48,10 @@ def _external(spec: Object, status: Object) -> str:
 
 
 def endpoints_row(obj: Object, now: float) -> list[Any]:
-    return [name_of(obj), _endpoints(obj.get("subsets") or ()), age_of(obj, now)]
+    return [name_of(obj), _format_endpoints(obj.get("subsets") or ()), format_object_age(obj, now)]
 
 
-def _endpoints(subsets: Any) -> str:
+def _format_endpoints(subsets: Any) -> str:
     if not subsets:
         return NONE
     listed: list[str] = []
@@ -61,10 +61,10 @@ def _endpoints(subsets: Any) -> str:
         if not ports:
             listed.extend(addresses)
         for port in ports:
-            listed.extend(_host_port(address, port.get("port", 0)) for address in addresses)
-    text = ",".join(listed[:_SHOWN])
-    return f"{text} + {len(listed) - _SHOWN} more..." if len(listed) > _SHOWN else text
+            listed.extend(_join_host_port(address, port.get("port", 0)) for address in addresses)
+    text = ",".join(listed[:_MAX_LISTED_ENDPOINTS])
+    return f"{text} + {len(listed) - _MAX_LISTED_ENDPOINTS} more..." if len(listed) > _MAX_LISTED_ENDPOINTS else text
 
 
-def _host_port(address: str, port: int) -> str:
+def _join_host_port(address: str, port: int) -> str:
     return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"

@@ -5,17 +5,21 @@ from __future__ import annotations
 from orchestrator.api.core.endpoints_validation import validate_endpoints
 from orchestrator.api.core.service_table import ENDPOINTS_COLUMNS, SERVICE_COLUMNS, endpoints_row, service_row
 from orchestrator.api.core.service_validation import (
-    is_reachable,
+    is_externally_accessible,
     validate_service,
     validate_service_status,
     validate_service_update,
 )
 from orchestrator.api.core.warnings import service_warnings
-from orchestrator.api.kind_warnings import load_balancer_warnings, unusual_address, unusual_addresses
+from orchestrator.api.kind_warnings import (
+    collect_load_balancer_warnings,
+    warn_noncanonical_address,
+    warn_noncanonical_addresses,
+)
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path
-from orchestrator.apimachinery.names import dns_label
+from orchestrator.apimachinery.names import check_dns_label
 
 AFFINITY_SECONDS = 10_800
 _OLD_HINTS = "service.kubernetes.io/topology-aware-hints"
@@ -23,7 +27,7 @@ _OLD_HINTS = "service.kubernetes.io/topology-aware-hints"
 
 def default_service(service: Object) -> None:
     spec = service.setdefault("spec", {})
-    _default_affinity(spec)
+    _default_session_affinity(spec)
     kind = spec.setdefault("type", "ClusterIP") or "ClusterIP"
     spec["type"] = kind
     for port in spec.get("ports") or ():
@@ -31,22 +35,22 @@ def default_service(service: Object) -> None:
             port["protocol"] = "TCP"
         if port.get("targetPort") in (None, 0, ""):
             port["targetPort"] = port.get("port", 0)
-    if is_reachable(spec) and not spec.get("externalTrafficPolicy"):
+    if is_externally_accessible(spec) and not spec.get("externalTrafficPolicy"):
         spec["externalTrafficPolicy"] = "Cluster"
     if spec.get("internalTrafficPolicy") is None and kind in ("NodePort", "LoadBalancer", "ClusterIP"):
         spec["internalTrafficPolicy"] = "Cluster"
     if kind == "LoadBalancer":
         spec.setdefault("allocateLoadBalancerNodePorts", True)
-        _default_address_mode(service)
+        _default_ip_mode(service)
 
 
-def _default_address_mode(service: Object) -> None:
+def _default_ip_mode(service: Object) -> None:
     for ingress in ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ():
         if ingress.get("ip"):
             ingress.setdefault("ipMode", "VIP")
 
 
-def _default_affinity(spec: Object) -> None:
+def _default_session_affinity(spec: Object) -> None:
     if not spec.get("sessionAffinity"):
         spec["sessionAffinity"] = "None"
     if spec["sessionAffinity"] == "None":
@@ -58,26 +62,31 @@ def _default_affinity(spec: Object) -> None:
 
 
 def _drop_traffic_policy(service: Object) -> None:
-    """An ExternalName Service has no internal traffic. An unknown policy stays, so that validation refuses it."""
+    """Drops ``internalTrafficPolicy`` from an ExternalName Service, which has no internal traffic.
+
+    An unknown policy stays, so that validation refuses it.
+    """
     spec = service.get("spec") or {}
     if spec.get("type") == "ExternalName" and spec.get("internalTrafficPolicy") in ("Cluster", "Local"):
         del spec["internalTrafficPolicy"]
 
 
-def _service_warnings(service: Object) -> list[str]:
-    spec, found = service.get("spec") or {}, []
+def _collect_service_warnings(service: Object) -> list[str]:
+    spec, warnings = service.get("spec") or {}, []
     if _OLD_HINTS in (service["metadata"].get("annotations") or ()):
-        found.append(f"annotation {_OLD_HINTS} is deprecated, please use service.kubernetes.io/topology-mode instead")
+        warnings.append(
+            f"annotation {_OLD_HINTS} is deprecated, please use service.kubernetes.io/topology-mode instead"
+        )
     for key in ("clusterIPs", "externalIPs", "loadBalancerSourceRanges"):
-        found.extend(unusual_addresses(spec.get(key), Path("spec", key)))
-    found.extend(unusual_address(spec.get("loadBalancerIP") or "", Path("spec", "loadBalancerIP")))
-    return found + service_warnings(service)
+        warnings.extend(warn_noncanonical_addresses(spec.get(key), Path("spec", key)))
+    warnings.extend(warn_noncanonical_address(spec.get("loadBalancerIP") or "", Path("spec", "loadBalancerIP")))
+    return warnings + service_warnings(service)
 
 
-def _update_service(new: Object, old: Object) -> None:
+def _prepare_for_update(new: Object, old: Object) -> None:
     """Keeps the allocated addresses if the client leaves them out."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
-    _drop_of_type(spec, before)
+    _drop_old_type_fields(spec, before)
     _drop_traffic_policy(new)
     if spec.get("type") != "LoadBalancer" and (new.get("status") or {}).get("loadBalancer"):
         new["status"] = new["status"] | {"loadBalancer": {}}
@@ -95,13 +104,13 @@ def _update_service(new: Object, old: Object) -> None:
             spec.setdefault(key, before[key])
 
 
-def _drop_of_type(spec: Object, before: Object) -> None:
+def _drop_old_type_fields(spec: Object, before: Object) -> None:
     """After a change of type, removes fields of the old type that the client did not change."""
-    kind, was = spec.get("type"), before.get("type")
+    kind, old_type = spec.get("type"), before.get("type")
     same_policy = spec.get("externalTrafficPolicy") == before.get("externalTrafficPolicy")
-    if same_policy and not is_reachable(spec):
+    if same_policy and not is_externally_accessible(spec):
         spec.pop("externalTrafficPolicy", None)
-    if kind == was:
+    if kind == old_type:
         return
     if kind == "ExternalName":
         for key in ("clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy", "internalTrafficPolicy"):
@@ -129,7 +138,7 @@ def _default_endpoints(obj: Object) -> None:
                 port["protocol"] = "TCP"
 
 
-def _service_fields(obj: Object) -> dict[str, str]:
+def _get_selectable_fields(obj: Object) -> dict[str, str]:
     spec = obj.get("spec") or {}
     return {"spec.clusterIP": spec.get("clusterIP") or "", "spec.type": spec.get("type") or ""}
 
@@ -138,19 +147,19 @@ RULES = (
     Rules(
         group="",
         kind="Service",
-        name_rule=dns_label,
+        name_rule=check_dns_label,
         has_status=True,
         create_on_update=True,
         default=default_service,
         create=_drop_traffic_policy,
-        update=_update_service,
-        status=lambda new, old: _default_address_mode(new),
+        update=_prepare_for_update,
+        status=lambda new, old: _default_ip_mode(new),
         check=validate_service,
         check_update=validate_service_update,
         check_status=validate_service_status,
-        warn=_service_warnings,
-        warn_status=load_balancer_warnings,
-        own_fields=_service_fields,
+        warn=_collect_service_warnings,
+        warn_status=collect_load_balancer_warnings,
+        own_fields=_get_selectable_fields,
         columns=SERVICE_COLUMNS,
         row=service_row,
     ),

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from orchestrator.api.core.field_references import validate_field_reference, validate_resource_reference
-from orchestrator.api.core.local_paths import file_path, without_backsteps
-from orchestrator.api.core.persistent_sources import inline_source_errors
+from orchestrator.api.core.local_paths import validate_no_backsteps, validate_volume_file_path
+from orchestrator.api.core.persistent_sources import validate_inline_source
 from orchestrator.api.core.pod_claim_templates import check_ephemeral_template
 from orchestrator.api.core.projected_validation import validate_projected
 from orchestrator.apimachinery.encoded import Object
@@ -18,13 +18,13 @@ from orchestrator.apimachinery.field import (
     required,
     too_long,
 )
-from orchestrator.apimachinery.names import dns_label, dns_subdomain
-from orchestrator.apimachinery.quantity import QuantityError, compare
+from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain
+from orchestrator.apimachinery.quantity import QuantityError, compare_quantities
 
 MAX_MODE = 0o777
 _MODE_TEXT = "must be a number between 0 and 0777 (octal), both inclusive"
 _PLAIN = ("emptyDir", "projected")
-_AS_PERSISTENT = frozenset(
+_PERSISTENT_SOURCES = frozenset(
     (
         *("gcePersistentDisk", "awsElasticBlockStore", "iscsi", "glusterfs", "flocker", "rbd", "cinder", "cephfs"),
         *("quobyte", "fc", "flexVolume", "azureFile", "vsphereVolume", "photonPersistentDisk", "portworxVolume"),
@@ -56,33 +56,33 @@ _HOST_PATH_TYPES = (
 
 
 def validate_volumes(volumes: list[Object], path: Path) -> tuple[dict[str, Object], list[FieldError]]:
-    """Returns the valid volumes by name, and the errors in the others."""
-    named: dict[str, Object] = {}
+    """Validates the volumes of a pod. Returns the valid volumes by name, and the errors in the others."""
+    valid_volumes: dict[str, Object] = {}
     errors: list[FieldError] = []
     for position, volume in enumerate(volumes):
-        name, found = volume.get("name") or "", _source_errors(volume, path.index(position))
+        name, volume_errors = volume.get("name") or "", _validate_volume_sources(volume, path.index(position))
         if not name:
-            found.append(required(path.index(position).child("name")))
-        elif texts := dns_label(name):
-            found.extend(invalid(path.index(position).child("name"), name, text) for text in texts)
-        if name in named:
-            found.append(duplicate(path.index(position).child("name"), name))
-        if found:
-            errors.extend(found)
+            volume_errors.append(required(path.index(position).child("name")))
+        elif texts := check_dns_label(name):
+            volume_errors.extend(invalid(path.index(position).child("name"), name, text) for text in texts)
+        if name in valid_volumes:
+            volume_errors.append(duplicate(path.index(position).child("name"), name))
+        if volume_errors:
+            errors.extend(volume_errors)
         else:
-            named[name] = volume
-    return named, errors
+            valid_volumes[name] = volume
+    return valid_volumes, errors
 
 
-def _source_errors(volume: Object, path: Path) -> list[FieldError]:
+def _validate_volume_sources(volume: Object, path: Path) -> list[FieldError]:
     errors: list[FieldError] = []
     sources = [key for key in volume if key != "name"]
     if len(sources) != 1:
         if not sources:
             return [required(path, "must specify a volume type")]
         sources = [key for key in SOURCES if key in volume]
-    if sources[0] in _AS_PERSISTENT:
-        errors.extend(inline_source_errors(sources[0], volume[sources[0]], path))
+    if sources[0] in _PERSISTENT_SOURCES:
+        errors.extend(validate_inline_source(sources[0], volume[sources[0]], path))
     elif sources[0] not in _PLAIN:
         _validate_source(sources[0], volume[sources[0]], path.child(sources[0]), errors)
     elif volume.get("emptyDir"):
@@ -96,7 +96,7 @@ def _source_errors(volume: Object, path: Path) -> list[FieldError]:
 def _validate_empty_dir(source: Object, path: Path, errors: list[FieldError]) -> None:
     size = source.get("sizeLimit")
     try:
-        if size is not None and compare(size, "0") < 0:
+        if size is not None and compare_quantities(size, "0") < 0:
             errors.append(forbidden(path.child("sizeLimit"), "SizeLimit field must be a valid resource quantity"))
     except QuantityError as error:
         errors.append(invalid(path.child("sizeLimit"), size, str(error)))
@@ -104,7 +104,7 @@ def _validate_empty_dir(source: Object, path: Path, errors: list[FieldError]) ->
 
 def _validate_source(kind: str, source: Object, path: Path, errors: list[FieldError]) -> None:
     if kind in ("configMap", "secret", "downwardAPI"):
-        _validate_files(kind, source, path, errors)
+        _validate_file_source(kind, source, path, errors)
     elif kind == "hostPath":
         _validate_host_path(source, path, errors)
     elif kind == "persistentVolumeClaim":
@@ -120,7 +120,7 @@ def _validate_source(kind: str, source: Object, path: Path, errors: list[FieldEr
             errors.append(required(place))
         if len(driver) > MAX_DRIVER:
             errors.append(too_long(place, MAX_DRIVER))
-        errors.extend(invalid(place, driver, text) for text in dns_subdomain(driver.lower()) if driver)
+        errors.extend(invalid(place, driver, text) for text in check_dns_subdomain(driver.lower()) if driver)
     elif kind == "image":
         if not source.get("reference"):
             errors.append(required(path.child("reference")))
@@ -131,7 +131,7 @@ def _validate_source(kind: str, source: Object, path: Path, errors: list[FieldEr
         errors.extend(check_ephemeral_template(template, place) if template else [required(place)])
 
 
-def _validate_files(kind: str, source: Object, path: Path, errors: list[FieldError]) -> None:
+def _validate_file_source(kind: str, source: Object, path: Path, errors: list[FieldError]) -> None:
     if kind == "configMap" and not source.get("name"):
         errors.append(required(path.child("name")))
     if kind == "secret" and not source.get("secretName"):
@@ -141,25 +141,25 @@ def _validate_files(kind: str, source: Object, path: Path, errors: list[FieldErr
         errors.append(invalid(path.child("defaultMode"), mode, _MODE_TEXT))
     for position, item in enumerate(source.get("items") or ()):
         if kind == "downwardAPI":
-            errors.extend(validate_field_file(item, path))
+            errors.extend(validate_downward_api_file(item, path))
             continue
         place = path.child("items").index(position)
         if not item.get("key"):
             errors.append(required(place.child("key")))
-        errors.extend(_target_errors(item, place))
+        errors.extend(_validate_path_and_mode(item, place))
 
 
-def _target_errors(item: Object, path: Path) -> list[FieldError]:
+def _validate_path_and_mode(item: Object, path: Path) -> list[FieldError]:
     target, mode = item.get("path") or "", item.get("mode")
-    errors = file_path(target, path.child("path")) if target else [required(path.child("path"))]
+    errors = validate_volume_file_path(target, path.child("path")) if target else [required(path.child("path"))]
     if mode is not None and not 0 <= mode <= MAX_MODE:
         errors.append(invalid(path.child("mode"), mode, _MODE_TEXT))
     return errors
 
 
-def validate_field_file(item: Object, path: Path) -> list[FieldError]:
+def validate_downward_api_file(item: Object, path: Path) -> list[FieldError]:
     """Validates a file of the downward API. As upstream, its errors have the path of the volume."""
-    errors = _target_errors(item, path)
+    errors = _validate_path_and_mode(item, path)
     field, resource = item.get("fieldRef"), item.get("resourceFieldRef")
     if field is not None:
         errors.extend(validate_field_reference(field, path.child("fieldRef"), FILE_FIELDS))
@@ -178,6 +178,6 @@ def _validate_host_path(source: Object, path: Path, errors: list[FieldError]) ->
     if not target:
         errors.append(required(path.child("path")))
         return
-    errors.extend(without_backsteps(target, path.child("path")))
+    errors.extend(validate_no_backsteps(target, path.child("path")))
     if source.get("type", "") not in _HOST_PATH_TYPES:
         errors.append(not_supported(path.child("type"), source["type"], _HOST_PATH_TYPES))

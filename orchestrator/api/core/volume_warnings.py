@@ -10,7 +10,7 @@ from orchestrator.apimachinery.field import Path
 from orchestrator.apimachinery.quantity import NANO, Quantity, QuantityError
 from orchestrator.apimachinery.quoting import quote
 
-_GONE = {
+_REMOVED_VOLUME_TYPES = {
     "photonPersistentDisk": "deprecated in v1.11, non-functional in v1.16+",
     "gitRepo": "deprecated in v1.11, and disabled by default in v1.33+",
     "scaleIO": "deprecated in v1.16, non-functional in v1.22+",
@@ -27,27 +27,32 @@ _WITH_ITEMS = frozenset(("configMap", "secret", "downwardAPI"))
 MAX_OVERLAPS = 64
 """Warnings for one volume. Their number would otherwise grow with the square of its files."""
 
-File = tuple[str, str, Object]
+VolumeFile = tuple[str, str, Object]
 """A path in a volume, with the type and the fields of the projection that writes it ("" outside projections)."""
 
 
 def volume_warnings(volumes: list[Object], path: Path) -> Iterator[str]:
     for position, volume in enumerate(volumes):
-        for key in _GONE.keys() & volume.keys():
-            yield f"{path.index(position).child('storageOS' if key == 'storageos' else key)}: {_GONE[key]}"
+        for key in _REMOVED_VOLUME_TYPES.keys() & volume.keys():
+            yield (
+                f"{path.index(position).child('storageOS' if key == 'storageos' else key)}: "
+                f"{_REMOVED_VOLUME_TYPES[key]}"
+            )
         if claim := (volume.get("ephemeral") or {}).get("volumeClaimTemplate"):
-            yield from claim_fractions(claim, path.index(position).child("ephemeral", "volumeClaimTemplate", "spec"))
+            yield from fractional_storage_warnings(
+                claim, path.index(position).child("ephemeral", "volumeClaimTemplate", "spec")
+            )
     for volume in volumes:
         for kind, content in volume.items():
             if kind in _WITH_ITEMS and (items := content.get("items")):
-                yield from _overlaps(volume, kind, [(item.get("path") or "", "", {}) for item in items])
+                yield from _warn_overlapping_paths(volume, kind, [(item.get("path") or "", "", {}) for item in items])
             elif kind == "projected" and (sources := content.get("sources")):
                 if not all(sources):
                     yield f"volume {quote(volume.get('name') or '')} (Projected) has no sources provided"
-                yield from _overlaps(volume, kind, _projected_files(sources))
+                yield from _warn_overlapping_paths(volume, kind, _list_projected_files(sources))
 
 
-def claim_fractions(claim: Object, path: Path) -> Iterator[str]:
+def fractional_storage_warnings(claim: Object, path: Path) -> Iterator[str]:
     resources = (claim.get("spec") or {}).get("resources") or {}
     for key in ("requests", "limits"):
         if is_fraction(amount := (resources.get(key) or {}).get("storage")):
@@ -68,8 +73,8 @@ def fraction_warning(path: Path, amount: Any) -> str:
     return f"{path}: fractional byte value {quote(str(amount))} is invalid, must be an integer"
 
 
-def _projected_files(sources: list[Object]) -> list[File]:
-    files: list[File] = []
+def _list_projected_files(sources: list[Object]) -> list[VolumeFile]:
+    files: list[VolumeFile] = []
     for projection in sources:
         for kind, source in projection.items():
             if kind == "podCertificate":
@@ -80,30 +85,33 @@ def _projected_files(sources: list[Object]) -> list[File]:
     return files
 
 
-def _overlaps(volume: Object, kind: str, files: list[File]) -> Iterator[str]:
+def _warn_overlapping_paths(volume: Object, kind: str, files: list[VolumeFile]) -> Iterator[str]:
     """Reports each file that has the path of an earlier one, lies below it, or is its directory."""
     if len({path.partition("/")[0] for path, _, _ in files}) == len(files):
         return
-    by_top: dict[str, list[File]] = {}
-    left = MAX_OVERLAPS
-    for given, projected, source in files:
-        if not (path := given.rstrip("/")):
+    by_top: dict[str, list[VolumeFile]] = {}
+    remaining = MAX_OVERLAPS
+    for raw_path, projected, source in files:
+        if not (path := raw_path.rstrip("/")):
             continue
         earlier = by_top.setdefault(path.partition("/")[0], [])
         for other in earlier:
             if f"{path}/".startswith(f"{other[0]}/") or other[0].startswith(f"{path}/"):
-                where = f"volume {quote(volume.get('name') or '')} ({_origin(kind, volume[kind])})"
-                yield f"{where}: overlapping paths: {_shown(path, projected, source)} with {_shown(*other)}"
-                if not (left := left - 1):
+                volume_label = f"volume {quote(volume.get('name') or '')} ({_describe_source(kind, volume[kind])})"
+                yield (
+                    f"{volume_label}: overlapping paths: "
+                    f"{_format_file(path, projected, source)} with {_format_file(*other)}"
+                )
+                if not (remaining := remaining - 1):
                     return
         earlier.append((path, projected, source))
 
 
-def _shown(path: str, kind: str, source: Object) -> str:
-    return f"{quote(path)} ({_origin(kind, source)})" if kind else quote(path)
+def _format_file(path: str, kind: str, source: Object) -> str:
+    return f"{quote(path)} ({_describe_source(kind, source)})" if kind else quote(path)
 
 
-def _origin(kind: str, source: Object) -> str:
+def _describe_source(kind: str, source: Object) -> str:
     if kind in _CERTIFICATE_FILES:
         return f"PodCertificate {_CERTIFICATE_FILES[kind]}"
     title = kind[0].upper() + kind[1:]

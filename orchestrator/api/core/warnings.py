@@ -8,24 +8,24 @@ from typing import Any
 
 from orchestrator.api.core import deprecations
 from orchestrator.api.core.volume_warnings import fraction_warning, is_fraction, volume_warnings
-from orchestrator.api.kind_warnings import OLD_NODE_LABELS
+from orchestrator.api.kind_warnings import DEPRECATED_NODE_LABELS
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path
-from orchestrator.apimachinery.names import dns_label
+from orchestrator.apimachinery.names import check_dns_label
 from orchestrator.apimachinery.quoting import quote
 
 _ROOT = Path()
-_LISTS = ("initContainers", "containers", "ephemeralContainers")
+_CONTAINER_LISTS = ("initContainers", "containers", "ephemeralContainers")
 _AFFINITY = "DuringSchedulingIgnoredDuringExecution"
 _NO_POD = "a null labelSelector results in matching no pod"
 _BYTES = ("memory", "ephemeral-storage")
 
 
 def pod_warnings(pod: Object) -> list[str]:
-    """A pod gets warnings only when it is created."""
+    """Returns the warnings for a pod that is being created. An existing pod gets none."""
     if not is_new(pod):
         return []
-    return [*name_warnings(pod, "the Pod's hostname"), *_of_pod(pod, _ROOT)]
+    return [*name_warnings(pod, "the Pod's hostname"), *_iter_pod_warnings(pod, _ROOT)]
 
 
 def template_warnings(*keys: str) -> Callable[[Object], list[str]]:
@@ -33,20 +33,20 @@ def template_warnings(*keys: str) -> Callable[[Object], list[str]]:
     keys = keys or ("spec", "template")
     path = Path(*keys)
 
-    def warnings(obj: Object) -> list[str]:
+    def collect_warnings(obj: Object) -> list[str]:
         for key in keys:
             obj = obj.get(key) or {}
-        return list(_of_pod(obj, path))
+        return list(_iter_pod_warnings(obj, path))
 
-    return warnings
+    return collect_warnings
 
 
-_of_template = template_warnings()
+_collect_template_warnings = template_warnings()
 
 
 def workload_warnings(obj: Object) -> list[str]:
     """The warnings for a kind whose pods are named after it."""
-    return name_warnings(obj) + _of_template(obj)
+    return name_warnings(obj) + _collect_template_warnings(obj)
 
 
 def is_new(obj: Object) -> bool:
@@ -55,26 +55,26 @@ def is_new(obj: Object) -> bool:
 
 
 def name_warnings(obj: Object, use: str = "Pod names and hostnames") -> list[str]:
-    faults = dns_label(obj["metadata"].get("name") or "") if is_new(obj) else ()
-    if not faults:
+    messages = check_dns_label(obj["metadata"].get("name") or "") if is_new(obj) else ()
+    if not messages:
         return []
-    advice = f"which can result in surprising behavior; a DNS label is recommended: [{' '.join(faults)}]"
+    advice = f"which can result in surprising behavior; a DNS label is recommended: [{' '.join(messages)}]"
     return [f"metadata.name: this is used in {use}, {advice}"]
 
 
-def _of_pod(pod: Object, root: Path) -> Iterator[str]:
+def _iter_pod_warnings(pod: Object, root: Path) -> Iterator[str]:
     """The warnings for a pod or a template, in upstream's order."""
     spec, path = pod.get("spec") or {}, root.child("spec")
     annotations = (pod.get("metadata") or {}).get("annotations")
-    yield from _of_placement(spec, path)
+    yield from _iter_placement_warnings(spec, path)
     if annotations:
-        yield from deprecations.annotation_warnings(annotations, root.child("metadata").child("annotations"))
+        yield from deprecations.collect_annotation_warnings(annotations, root.child("metadata").child("annotations"))
     if volumes := spec.get("volumes"):
         yield from volume_warnings(volumes, path.child("volumes"))
     if spec.get("hostAliases"):
-        yield from _repeated(spec["hostAliases"], "ip", path.child("hostAliases"))
+        yield from _warn_duplicate_values(spec["hostAliases"], "ip", path.child("hostAliases"))
     if secrets := spec.get("imagePullSecrets"):
-        yield from _repeated(secrets, "name", path.child("imagePullSecrets"))
+        yield from _warn_duplicate_values(secrets, "name", path.child("imagePullSecrets"))
         for position, secret in enumerate(secrets):
             if not secret.get("name"):
                 yield f'{path.child("imagePullSecrets").index(position).child("name")}: invalid empty name ""'
@@ -82,62 +82,64 @@ def _of_pod(pod: Object, root: Path) -> Iterator[str]:
         for name in _BYTES:
             if is_fraction(overhead.get(name)):
                 yield fraction_warning(path.child("overhead").key(name), overhead[name])
-    yield from _of_containers(spec, annotations, root)
+    yield from _iter_container_warnings(spec, annotations, root)
     if (spec.get("terminationGracePeriodSeconds") or 0) < 0:
         text = "must be >= 0; negative values are invalid and will be treated as 1"
         yield f"{path.child('terminationGracePeriodSeconds')}: {text}"
     if affinity := spec.get("affinity"):
-        yield from _selecting_nothing(affinity, path.child("affinity"))
+        yield from _warn_null_selectors(affinity, path.child("affinity"))
     for position, server in enumerate((spec.get("dnsConfig") or {}).get("nameservers") or ()):
-        yield from _unusual_address(server, path.child("dnsConfig", "nameservers").index(position))
+        yield from _warn_noncanonical_address(server, path.child("dnsConfig", "nameservers").index(position))
     for position, alias in enumerate(spec.get("hostAliases") or ()):
-        yield from _unusual_address(alias.get("ip") or "", path.child("hostAliases").index(position).child("ip"))
+        yield from _warn_noncanonical_address(
+            alias.get("ip") or "", path.child("hostAliases").index(position).child("ip")
+        )
 
 
-def _of_placement(spec: Object, path: Path) -> Iterator[str]:
+def _iter_placement_warnings(spec: Object, path: Path) -> Iterator[str]:
     for key in spec.get("nodeSelector") or ():
-        if key in OLD_NODE_LABELS:
-            yield f"{path.child('nodeSelector').key(key)}: {OLD_NODE_LABELS[key]}"
+        if key in DEPRECATED_NODE_LABELS:
+            yield f"{path.child('nodeSelector').key(key)}: {DEPRECATED_NODE_LABELS[key]}"
     if affinity := (spec.get("affinity") or {}).get("nodeAffinity"):
-        yield from deprecations.node_affinity_warnings(affinity, path.child("affinity", "nodeAffinity"))
-    for position, each in enumerate(spec.get("topologySpreadConstraints") or ()):
+        yield from deprecations.collect_node_affinity_warnings(affinity, path.child("affinity", "nodeAffinity"))
+    for position, constraint in enumerate(spec.get("topologySpreadConstraints") or ()):
         place = path.child("topologySpreadConstraints").index(position)
-        yield from deprecations.label_warnings(each.get("topologyKey"), place.child("topologyKey"))
-        if each.get("labelSelector") is None:
+        yield from deprecations.collect_label_warnings(constraint.get("topologyKey"), place.child("topologyKey"))
+        if constraint.get("labelSelector") is None:
             yield f"{place.child('labelSelector')}: {_NO_POD}"
 
 
-def _of_containers(spec: Object, annotations: Object | None, root: Path) -> Iterator[str]:
+def _iter_container_warnings(spec: Object, annotations: Object | None, root: Path) -> Iterator[str]:
     containers = [
-        (root.child("spec").child(key).index(position), each)
-        for key in _LISTS
-        for position, each in enumerate(spec.get(key) or ())
+        (root.child("spec").child(key).index(position), container)
+        for key in _CONTAINER_LISTS
+        for position, container in enumerate(spec.get(key) or ())
     ]
-    annotated = root.child("metadata").child("annotations")
+    annotations_path = root.child("metadata").child("annotations")
     if annotations:
-        yield from deprecations.seccomp_warnings(annotations, deprecations.POD_SECCOMP, spec, annotated)
+        yield from deprecations.collect_seccomp_warnings(annotations, deprecations.POD_SECCOMP, spec, annotations_path)
     for place, container in containers:
         if annotations:
             key = f"{deprecations.CONTAINER_SECCOMP}{container.get('name')}"
-            yield from deprecations.seccomp_warnings(annotations, key, container, annotated)
-            yield from deprecations.app_armor_warnings(annotations, container, spec, annotated)
+            yield from deprecations.collect_seccomp_warnings(annotations, key, container, annotations_path)
+            yield from deprecations.collect_app_armor_warnings(annotations, container, spec, annotations_path)
         if resources := container.get("resources"):
-            yield from _fractions(resources, place.child("resources"))
+            yield from _warn_fractional_bytes(resources, place.child("resources"))
         if len(container.get("env") or ()) > 1:
-            yield from _hidden_variables(container["env"], place.child("env"))
-    yield from _repeated_ports(containers)
+            yield from _warn_duplicate_env_vars(container["env"], place.child("env"))
+    yield from _warn_duplicate_ports(containers)
 
 
-def _unusual_address(text: str, path: Path) -> Iterator[str]:
+def _warn_noncanonical_address(text: str, path: Path) -> Iterator[str]:
     try:
-        usual = str(ip_address(text))
+        canonical_text = str(ip_address(text))
     except ValueError:
         return  # an update does not validate an unchanged spec
-    if usual != text:
-        yield f"{path}: IPv6 address {quote(text)} should be in RFC 5952 canonical format ({quote(usual)})"
+    if canonical_text != text:
+        yield f"{path}: IPv6 address {quote(text)} should be in RFC 5952 canonical format ({quote(canonical_text)})"
 
 
-def _repeated(items: list[Object], key: str, path: Path) -> Iterator[str]:
+def _warn_duplicate_values(items: list[Object], key: str, path: Path) -> Iterator[str]:
     seen: set[str] = set()
     for position, item in enumerate(items):
         value = item.get(key) or ""
@@ -146,14 +148,14 @@ def _repeated(items: list[Object], key: str, path: Path) -> Iterator[str]:
         seen.add(value)
 
 
-def _fractions(resources: Object, path: Path) -> Iterator[str]:
+def _warn_fractional_bytes(resources: Object, path: Path) -> Iterator[str]:
     for name in _BYTES:
         for key in ("limits", "requests"):
             if is_fraction(amount := (resources.get(key) or {}).get(name)):
                 yield fraction_warning(path.child(key).key(name), amount)
 
 
-def _hidden_variables(variables: list[Object], path: Path) -> Iterator[str]:
+def _warn_duplicate_env_vars(variables: list[Object], path: Path) -> Iterator[str]:
     """Warns about repeated environment variables, unless they extend the earlier value: ``PATH=$(PATH):/more``."""
     seen: set[str] = set()
     for position, variable in enumerate(variables):
@@ -165,46 +167,48 @@ def _hidden_variables(variables: list[Object], path: Path) -> Iterator[str]:
         seen.add(name)
 
 
-def _repeated_ports(containers: list[tuple[Path, Object]]) -> Iterator[str]:
-    known: dict[tuple[Any, Any], list[tuple[Path, Object]]] = {}
+def _warn_duplicate_ports(containers: list[tuple[Path, Object]]) -> Iterator[str]:
+    ports_by_key: dict[tuple[Any, Any], list[tuple[Path, Object]]] = {}
     names: dict[str, Path] = {}
-    named: list[str] = []
+    duplicate_name_warnings: list[str] = []
     for place, container in containers:
         for position, port in enumerate(container.get("ports") or ()):
             path = place.child("ports").index(position)
             if port.get("hostIP") and not port.get("hostPort"):
-                yield f"{path}: hostIP set without hostPort: {_unbound_port_text(port)}"
-            same = known.setdefault((port.get("containerPort"), port.get("protocol")), [])
-            for other, before in same:
-                if kind := _overlap(port, before):
+                yield f"{path}: hostIP set without hostPort: {_format_unbound_port(port)}"
+            earlier_ports = ports_by_key.setdefault((port.get("containerPort"), port.get("protocol")), [])
+            for other, before in earlier_ports:
+                if kind := _classify_port_overlap(port, before):
                     yield f"{path}: {kind} port definition with {other}"
-            same.append((path, port))
+            earlier_ports.append((path, port))
             name = port.get("name")
             if name and name in names:
                 text = "services and probes that select ports by name will use"
-                named.append(f"{path}: duplicate port name {quote(name)} with {names[name]}, {text} {names[name]}")
+                duplicate_name_warnings.append(
+                    f"{path}: duplicate port name {quote(name)} with {names[name]}, {text} {names[name]}"
+                )
             elif name:
                 names[name] = path
-    yield from named
+    yield from duplicate_name_warnings
 
 
-def _unbound_port_text(port: Object) -> str:
+def _format_unbound_port(port: Object) -> str:
     """A port without ``hostPort`` as Go prints it."""
     inner = f"ContainerPort:{port.get('containerPort')} Protocol:{port.get('protocol')} HostIP:{port['hostIP']}"
     return f"{{Name:{port.get('name') or ''} HostPort:0 {inner}}}"
 
 
-def _overlap(port: Object, before: Object) -> str:
-    mine, theirs = (each.get("hostPort") or 0 for each in (port, before))
-    here, there = (each.get("hostIP") or "" for each in (port, before))
-    if (mine, here) == (theirs, there):
+def _classify_port_overlap(port: Object, before: Object) -> str:
+    host_port, other_host_port = (entry.get("hostPort") or 0 for entry in (port, before))
+    host_ip, other_host_ip = (entry.get("hostIP") or "" for entry in (port, before))
+    if (host_port, host_ip) == (other_host_port, other_host_ip):
         return "duplicate"
-    if not mine or not theirs:
+    if not host_port or not other_host_port:
         return "overlapping"
-    return "dangerously ambiguous" if mine == theirs and bool(here) != bool(there) else ""
+    return "dangerously ambiguous" if host_port == other_host_port and bool(host_ip) != bool(other_host_ip) else ""
 
 
-def _selecting_nothing(affinity: Object, path: Path) -> Iterator[str]:
+def _warn_null_selectors(affinity: Object, path: Path) -> Iterator[str]:
     for key in ("podAffinity", "podAntiAffinity"):
         terms = affinity.get(key) or {}
         for position, term in enumerate(terms.get(f"required{_AFFINITY}") or ()):
@@ -219,18 +223,18 @@ def _selecting_nothing(affinity: Object, path: Path) -> Iterator[str]:
 
 def service_warnings(service: Object) -> list[str]:
     spec = service.get("spec") or {}
-    kind, found = spec.get("type"), []
+    kind, warnings = spec.get("type"), []
     if kind == "ClusterIP" and spec.get("clusterIP") == "None":
         ignored = [key for key in ("loadBalancerIP", "externalIPs") if spec.get(key)]
         if spec.get("sessionAffinity") != "None":
             ignored.append("SessionAffinity")
-        found += [f"spec.{key} is ignored for headless services" for key in ignored]
+        warnings += [f"spec.{key} is ignored for headless services" for key in ignored]
     elif spec.get("externalIPs") and kind != "ExternalName":
-        found.append("spec.externalIPs is deprecated and may no longer be implemented in some clusters")
+        warnings.append("spec.externalIPs is deprecated and may no longer be implemented in some clusters")
     if kind == "ExternalName" and spec.get("externalIPs"):
-        found.append('spec.externalIPs is ignored when spec.type is "ExternalName"')
+        warnings.append('spec.externalIPs is ignored when spec.type is "ExternalName"')
     if kind != "ExternalName" and spec.get("externalName"):
-        found.append('spec.externalName is ignored when spec.type is not "ExternalName"')
+        warnings.append('spec.externalName is ignored when spec.type is not "ExternalName"')
     if spec.get("trafficDistribution") == "PreferClose":
-        found.append('spec.trafficDistribution: "PreferClose" is deprecated; use "PreferSameZone"')
-    return found
+        warnings.append('spec.trafficDistribution: "PreferClose" is deprecated; use "PreferSameZone"')
+    return warnings

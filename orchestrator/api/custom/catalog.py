@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.api.custom.definition import CustomResource, resources_of
+from orchestrator.api.custom.definition import CustomResource, build_served_resources
 from orchestrator.api.schema import Resource, Schema, Type
 from orchestrator.apimachinery.encoded import Object
 
@@ -17,7 +17,7 @@ MAX_REMOVED = 1024
 """How many removed definitions are remembered. Beyond that, each copy of the catalog needs one full update."""
 
 
-class Definitions(msgspec.Struct, frozen=True, array_like=True):
+class DefinitionChanges(msgspec.Struct, frozen=True, array_like=True):
     """Definitions whose kinds are served at ``generation``: all (``complete``), or those that changed."""
 
     generation: int
@@ -26,14 +26,14 @@ class Definitions(msgspec.Struct, frozen=True, array_like=True):
     complete: bool = True
 
 
-class Schemas(Mapping[Key, Object]):
+class CustomSchemas(Mapping[Key, Object]):
     """Schemas by group, version and kind, each decoded when it is read."""
 
     def __init__(self, resources: Mapping[Key, CustomResource]) -> None:
         self._resources = resources
 
     def __getitem__(self, key: Key) -> Object:
-        return self._resources[key].compiled.decoded()
+        return self._resources[key].compiled.decode_schema()
 
     def __contains__(self, key: object) -> bool:
         return key in self._resources
@@ -45,17 +45,18 @@ class Schemas(Mapping[Key, Object]):
         return len(self._resources)
 
 
-class Catalog:
-    """Has the methods of ``Schema``. A custom kind never hides a built-in one.
+class ResourceCatalog:
+    """The catalog of built-in and custom resources, with the methods of ``Schema``. A custom kind never hides a
+    built-in one.
 
     ``generation`` is incremented with every change, so that copies in other processes can tell whether they are
-    current, and get only what changed since (``since``).
+    current, and get only what changed (``changes_since``).
     """
 
     def __init__(self, schema: Schema, generation: int = 0) -> None:
         self._schema = schema
         self.generation = generation
-        self._first = generation
+        self._oldest_generation = generation
         """The earliest generation since which ``_changes`` has recorded every change."""
         self._changes: dict[str, int] = {}
         """The generation of the last change of each definition, removed ones included."""
@@ -68,7 +69,7 @@ class Catalog:
     def custom(self) -> tuple[CustomResource, ...]:
         """The resources of all definitions."""
         if self._custom is None:
-            self._custom = tuple(each for _, made in self._definitions.values() for each in made)
+            self._custom = tuple(resource for _, resources in self._definitions.values() for resource in resources)
         return self._custom
 
     @property
@@ -82,34 +83,36 @@ class Catalog:
         return (*self._schema.resources, *self.custom)
 
     @property
-    def schemas(self) -> Schemas:
+    def schemas(self) -> CustomSchemas:
         """The OpenAPI schemas of the custom kinds."""
-        return Schemas(dict(self._by_kind))
+        return CustomSchemas(dict(self._by_kind))
 
     @property
     def fingerprints(self) -> dict[Key, str]:
         """A hash of the schema of each custom kind."""
-        return {key: each.compiled.fingerprint for key, each in self._by_kind.items()}
+        return {key: resource.compiled.fingerprint for key, resource in self._by_kind.items()}
 
-    def since(self, generation: int) -> Definitions:
+    def changes_since(self, generation: int) -> DefinitionChanges:
         """The definitions that changed after ``generation``; all definitions if that generation is unknown."""
-        if not self._first <= generation <= self.generation:
-            return Definitions(self.generation, [definition for definition, _ in self._definitions.values()])
+        if not self._oldest_generation <= generation <= self.generation:
+            return DefinitionChanges(self.generation, [definition for definition, _ in self._definitions.values()])
         names = [name for name, changed in self._changes.items() if changed > generation]
         present = [self._definitions[name][0] for name in names if name in self._definitions]
-        return Definitions(self.generation, present, [name for name in names if name not in self._definitions], False)
+        return DefinitionChanges(
+            self.generation, present, [name for name in names if name not in self._definitions], False
+        )
 
-    def follow(self, definitions: Definitions) -> None:
-        """Update this copy with the result of another catalog's ``since``. Ignores changes that arrive late."""
+    def apply_changes(self, definitions: DefinitionChanges) -> None:
+        """Update this copy with the result of another catalog's ``changes_since``. Ignores changes that arrive late."""
         if not definitions.complete and definitions.generation <= self.generation:
             return
         if definitions.complete:
             for name in [*self._definitions]:
-                self._remove(name)
+                self._remove_definition(name)
         for name in definitions.removed:
-            self._remove(name)
-        for each in definitions.changed:
-            self._add(each["metadata"]["name"], each)
+            self._remove_definition(name)
+        for definition in definitions.changed:
+            self._add_definition(definition["metadata"]["name"], definition)
         self.generation = definitions.generation
 
     def put(self, definition: Object) -> None:
@@ -118,40 +121,40 @@ class Catalog:
         if not is_established(definition):
             self.drop(name)
             return
-        known = self._definitions.get(name)
-        if known is None or not _serves_alike(known[0], definition):
-            self._add(name, definition)
-            self._note(name)
+        current = self._definitions.get(name)
+        if current is None or not _serves_same_kinds(current[0], definition):
+            self._add_definition(name, definition)
+            self._record_change(name)
 
     def drop(self, name: str) -> None:
         if name in self._definitions:
-            self._remove(name)
-            self._note(name)
+            self._remove_definition(name)
+            self._record_change(name)
 
-    def renew(self) -> None:
+    def bump_generation(self) -> None:
         """Increments ``generation``, so that copies refresh, after something other than a definition has changed."""
         self.generation += 1
 
-    def _note(self, name: str) -> None:
+    def _record_change(self, name: str) -> None:
         self.generation += 1
         self._changes[name] = self.generation
         if len(self._changes) > len(self._definitions) + MAX_REMOVED:
-            self._changes, self._first = {}, self.generation
+            self._changes, self._oldest_generation = {}, self.generation
 
-    def _add(self, name: str, definition: Object) -> None:
-        self._remove(name)
-        made = resources_of(definition)
-        self._definitions[name] = (definition, made)
-        for each in made:
-            self._by_plural[each.group, each.version, each.plural] = each
-            self._by_kind[each.group, each.version, each.kind] = each
+    def _add_definition(self, name: str, definition: Object) -> None:
+        self._remove_definition(name)
+        resources = build_served_resources(definition)
+        self._definitions[name] = (definition, resources)
+        for resource in resources:
+            self._by_plural[resource.group, resource.version, resource.plural] = resource
+            self._by_kind[resource.group, resource.version, resource.kind] = resource
         self._custom = None
 
-    def _remove(self, definition: str) -> None:
-        for each in self._definitions.pop(definition, ({}, []))[1]:
-            for held, name in ((self._by_plural, each.plural), (self._by_kind, each.kind)):
-                if held.get((each.group, each.version, name)) is each:
-                    del held[each.group, each.version, name]
+    def _remove_definition(self, definition: str) -> None:
+        for resource in self._definitions.pop(definition, ({}, []))[1]:
+            for index, name in ((self._by_plural, resource.plural), (self._by_kind, resource.kind)):
+                if index.get((resource.group, resource.version, name)) is resource:
+                    del index[resource.group, resource.version, name]
         self._custom = None
 
     def resource(self, group: str, version: str, plural: str) -> Resource | None:
@@ -164,7 +167,7 @@ class Catalog:
         return self._schema.has_type(group, version, kind) or (group, version, kind) in self._by_kind
 
     def type(self, group: str, version: str, kind: str) -> Type:
-        """Raises KeyError if there is no such kind."""
+        """Returns the type of a built-in or custom kind. Raises KeyError if there is no such kind."""
         custom = self._by_kind.get((group, version, kind))
         if custom is not None:
             return custom.type
@@ -173,15 +176,15 @@ class Catalog:
 
 def is_established(definition: Object) -> bool:
     conditions = (definition.get("status") or {}).get("conditions") or ()
-    return any(each.get("type") == "Established" and each.get("status") == "True" for each in conditions)
+    return any(condition.get("type") == "Established" and condition.get("status") == "True" for condition in conditions)
 
 
-def _serves_alike(old: Object, new: Object) -> bool:
+def _serves_same_kinds(old: Object, new: Object) -> bool:
     """Whether the two definitions serve the same kinds: spec, accepted names, uid and deletion state are equal."""
-    return _facts(old) == _facts(new)
+    return _get_serving_state(old) == _get_serving_state(new)
 
 
-def _facts(definition: Object) -> tuple[Any, ...]:
+def _get_serving_state(definition: Object) -> tuple[Any, ...]:
     metadata = definition["metadata"]
     accepted = (definition.get("status") or {}).get("acceptedNames")
     return definition["spec"], accepted, bool(metadata.get("deletionTimestamp")), metadata.get("uid")

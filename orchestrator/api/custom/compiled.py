@@ -12,20 +12,20 @@ from typing import Any
 import msgspec
 import orjson
 
-from orchestrator.api.custom.expressions import Expressions
-from orchestrator.api.custom.normalizing import Normalize, has_defaults, normalizer
-from orchestrator.api.custom.printing import columns_of
+from orchestrator.api.custom.expressions import CelValidator
+from orchestrator.api.custom.normalizing import Normalize, build_normalizer, has_defaults
+from orchestrator.api.custom.printing import build_printer_columns
 from orchestrator.api.custom.rule_fields import has_rules
 from orchestrator.api.custom.scaling import scale_errors
-from orchestrator.api.custom.structural import ABSENT, duplicates, faults, has_unique_lists
-from orchestrator.api.openapi_types import from_openapi
+from orchestrator.api.custom.structural import ABSENT, has_unique_lists, validate_unique_lists, validate_value
+from orchestrator.api.openapi_types import build_type_from_openapi
 from orchestrator.api.schema import Type
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import ErrorType, FieldError, Path, invalid
-from orchestrator.apimachinery.jsonpath import PathError, find, text
+from orchestrator.apimachinery.jsonpath import PathError, find, format_value
 
-ANY: Object = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+ANY_OBJECT_SCHEMA: Object = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
 """The schema of a version that has none: accepts any object."""
 ROOT = Path()
 
@@ -42,25 +42,25 @@ _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder().decode
 
 
-def packed(definition: Object) -> Object:
-    """The definition with encoded schemas, which need a third of the memory. ``Compiled`` decodes them."""
-    versions = [_packed_version(each) for each in definition["spec"].get("versions") or ()]
+def pack_definition(definition: Object) -> Object:
+    """The definition with encoded schemas, which need a third of the memory. ``CompiledSchema`` decodes them."""
+    versions = [_pack_version(version) for version in definition["spec"].get("versions") or ()]
     return {**definition, "spec": {**definition["spec"], "versions": versions}}
 
 
-def _packed_version(version: Object) -> Object:
-    given = (version.get("schema") or {}).get("openAPIV3Schema")
-    return {**version, "schema": {"openAPIV3Schema": _encode(given)}} if isinstance(given, dict) else version
+def _pack_version(version: Object) -> Object:
+    schema = (version.get("schema") or {}).get("openAPIV3Schema")
+    return {**version, "schema": {"openAPIV3Schema": _encode(schema)}} if isinstance(schema, dict) else version
 
 
 def schema_of(version: Object) -> Object:
     """The OpenAPI schema of a definition's version, decoded if it is held as bytes."""
-    given: Any = (version.get("schema") or {}).get("openAPIV3Schema")
-    schema: Object = _decode(given) if isinstance(given, bytes) else given or ANY
+    stored_schema: Any = (version.get("schema") or {}).get("openAPIV3Schema")
+    schema: Object = _decode(stored_schema) if isinstance(stored_schema, bytes) else stored_schema or ANY_OBJECT_SCHEMA
     return schema
 
 
-class Compiled:
+class CompiledSchema:
     """The compiled schema of one version of a definition. ``selectable`` are the fields for field selectors."""
 
     def __init__(self, definition: Object, version: Object, selectable: tuple[str, ...]) -> None:
@@ -73,41 +73,41 @@ class Compiled:
         spec: Object = self._definition["spec"]
         return spec
 
-    def decoded(self) -> Object:
+    def decode_schema(self) -> Object:
         """The decoded schema, for callers that use it only briefly."""
         return schema_of(self._version)
 
     @cached_property
     def schema(self) -> Object:
-        return self.decoded()
+        return self.decode_schema()
 
     @cached_property
     def type(self) -> Type:
-        return from_openapi(self.schema)
+        return build_type_from_openapi(self.schema)
 
     @cached_property
     def rules(self) -> Rules:
-        return _rules(self._definition, self._version, self.schema, self._selectable)
+        return _build_custom_rules(self._definition, self._version, self.schema, self._selectable)
 
     @cached_property
     def normalize(self) -> Normalize:
         """A function that removes the fields of a stored object that the schema does not have, and sets the
         defaults."""
-        return normalizer(self.decoded())
+        return build_normalizer(self.decode_schema())
 
     @cached_property
     def prune(self) -> Normalize:
         """Like ``normalize``, but sets no defaults. Used for converted objects."""
-        return normalizer(self.decoded(), defaults=False)
+        return build_normalizer(self.decode_schema(), defaults=False)
 
     @cached_property
     def has_defaults(self) -> bool:
-        return has_defaults(self.decoded())
+        return has_defaults(self.decode_schema())
 
     @cached_property
     def fingerprint(self) -> str:
         """A hash of the schema."""
-        return hashlib.sha256(orjson.dumps(self.decoded(), option=orjson.OPT_SORT_KEYS)).hexdigest()
+        return hashlib.sha256(orjson.dumps(self.decode_schema(), option=orjson.OPT_SORT_KEYS)).hexdigest()
 
 
 class CustomRules(Rules):
@@ -122,37 +122,37 @@ class CustomRules(Rules):
         return False
 
 
-def _rules(definition: Object, version: Object, given: Object, selectable: tuple[str, ...]) -> Rules:
+def _build_custom_rules(definition: Object, version: Object, schema: Object, selectable: tuple[str, ...]) -> Rules:
     spec = definition["spec"]
     has_status = "status" in (version.get("subresources") or {})
     scale = (version.get("subresources") or {}).get("scale")
-    columns, row = columns_of(version)
-    expressions = Expressions(given)
+    columns, row = build_printer_columns(version)
+    expressions = CelValidator(schema)
 
-    unique, ruled = has_unique_lists(given), has_rules(given)
+    unique, has_cel_rules = has_unique_lists(schema), has_rules(schema)
 
-    def check(obj: Object) -> list[FieldError]:
-        return checked(obj, None)
+    def validate_object(obj: Object) -> list[FieldError]:
+        return collect_errors(obj, None)
 
-    def check_against(new: Object, old: Object) -> list[FieldError]:
-        return checked(new, old)
+    def validate_against_old(new: Object, old: Object) -> list[FieldError]:
+        return collect_errors(new, old)
 
-    def checked(new: Object, old: Object | None) -> list[FieldError]:
-        found = list(faults(new, given, ROOT, ABSENT if old is None else old))
+    def collect_errors(new: Object, old: Object | None) -> list[FieldError]:
+        errors = list(validate_value(new, schema, ROOT, ABSENT if old is None else old))
         if scale:
-            found += scale_errors(scale, new, old)
-        if unique and (old is None or not any(duplicates(old, given, ROOT))):
-            found += duplicates(new, given, ROOT)
-        if not ruled:
-            return found
-        if any(each.type in BLOCKING for each in found):
-            return [*found, invalid("<nil>", None, NOT_CHECKED)]
-        return found + expressions.faults(new, old)
+            errors += scale_errors(scale, new, old)
+        if unique and (old is None or not any(validate_unique_lists(old, schema, ROOT))):
+            errors += validate_unique_lists(new, schema, ROOT)
+        if not has_cel_rules:
+            return errors
+        if any(error.type in BLOCKING for error in errors):
+            return [*errors, invalid("<nil>", None, NOT_CHECKED)]
+        return errors + expressions.validate(new, old)
 
-    def fields(obj: Object) -> dict[str, str]:
-        return {path: _text(path, obj) for path in selectable}
+    def get_selectable_fields(obj: Object) -> dict[str, str]:
+        return {path: _read_field_text(path, obj) for path in selectable}
 
-    def no_status(obj: Object) -> Object | None:
+    def get_initial_status(obj: Object) -> Object | None:
         return None
 
     return CustomRules(
@@ -160,34 +160,34 @@ def _rules(definition: Object, version: Object, given: Object, selectable: tuple
         kind=spec["names"]["kind"],
         namespaced=spec["scope"] == "Namespaced",
         has_status=has_status,
-        initial_status=no_status,
-        counts=_counted if has_status else _counted_whole,
-        default=normalizer(given),
-        check=check,
-        check_status=check_against,
-        own_fields=fields,
+        initial_status=get_initial_status,
+        bumps_generation=_has_changed_outside_status if has_status else _has_changed_outside_metadata,
+        default=build_normalizer(schema),
+        check=validate_object,
+        check_status=validate_against_old,
+        own_fields=get_selectable_fields,
         columns=columns,
         row=row,
         unconditional_update=False,
     )
 
 
-def _text(path: str, obj: Object) -> str:
+def _read_field_text(path: str, obj: Object) -> str:
     try:
-        found = find(path, obj)
+        matches = find(path, obj)
     except PathError:
         return ""
-    return text(found[0]) if found else ""
+    return format_value(matches[0]) if matches else ""
 
 
-def _counted(new: Object, old: Object) -> bool:
+def _has_changed_outside_status(new: Object, old: Object) -> bool:
     """Whether anything but metadata and status changed."""
-    return _desired(new, ("metadata", "status")) != _desired(old, ("metadata", "status"))
+    return _omit_fields(new, ("metadata", "status")) != _omit_fields(old, ("metadata", "status"))
 
 
-def _counted_whole(new: Object, old: Object) -> bool:
-    return _desired(new, ("metadata",)) != _desired(old, ("metadata",))
+def _has_changed_outside_metadata(new: Object, old: Object) -> bool:
+    return _omit_fields(new, ("metadata",)) != _omit_fields(old, ("metadata",))
 
 
-def _desired(obj: Object, without: tuple[str, ...]) -> dict[str, Any]:
+def _omit_fields(obj: Object, without: tuple[str, ...]) -> dict[str, Any]:
     return {key: value for key, value in obj.items() if key not in (*without, "apiVersion")}

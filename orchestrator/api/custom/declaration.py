@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
-from orchestrator.api.admissionregistration import client_errors
+from orchestrator.api.admissionregistration import validate_client_config
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
@@ -23,7 +23,7 @@ from orchestrator.apimachinery.field import (
     required,
     too_many,
 )
-from orchestrator.apimachinery.names import dns_1035_label
+from orchestrator.apimachinery.names import check_dns_1035_label
 from orchestrator.apimachinery.quoting import quote
 
 REVIEW_VERSIONS = ("v1", "v1beta1")
@@ -50,8 +50,8 @@ def conversion_errors(conversion: Object, path: Path) -> Iterator[FieldError]:
         if client is None:
             yield required(client_path, "required when strategy is set to Webhook")
         else:
-            yield from client_errors(client, client_path)
-        yield from _version_errors(versions, versions_path)
+            yield from validate_client_config(client, client_path)
+        yield from _validate_review_versions(versions, versions_path)
         return
     text = "should not be set when strategy is not set to Webhook"
     if client is not None:
@@ -60,7 +60,7 @@ def conversion_errors(conversion: Object, path: Path) -> Iterator[FieldError]:
         yield forbidden(versions_path, text)
 
 
-def _version_errors(versions: list[str], path: Path) -> Iterator[FieldError]:
+def _validate_review_versions(versions: list[str], path: Path) -> Iterator[FieldError]:
     if not versions:
         yield required(path)
         return
@@ -68,7 +68,7 @@ def _version_errors(versions: list[str], path: Path) -> Iterator[FieldError]:
         if version in versions[:position]:
             yield invalid(path.index(position), version, "duplicate version")
         else:
-            yield from (invalid(path.index(position), version, text) for text in dns_1035_label(version))
+            yield from (invalid(path.index(position), version, text) for text in check_dns_1035_label(version))
     if not set(versions) & set(REVIEW_VERSIONS):
         yield invalid(path, versions, f"must include at least one of {', '.join(REVIEW_VERSIONS)}")
 
@@ -95,14 +95,16 @@ def version_errors(version: Object, path: Path) -> Iterator[FieldError]:
     """The errors in an entry of ``spec.versions``, except in its name and schema."""
     warning = version.get("deprecationWarning")
     if warning is not None:
-        yield from (invalid(path.child("deprecationWarning"), warning, text) for text in _warning_faults(version))
-    yield from _scale_errors((version.get("subresources") or {}).get("scale"), path.child("subresources"))
+        yield from (
+            invalid(path.child("deprecationWarning"), warning, text) for text in _check_deprecation_warning(version)
+        )
+    yield from _validate_scale_paths((version.get("subresources") or {}).get("scale"), path.child("subresources"))
     for position, column in enumerate(version.get("additionalPrinterColumns") or ()):
-        yield from _column_errors(column, path.child("additionalPrinterColumns").index(position))
-    yield from _selectable_errors(version, path.child("selectableFields"))
+        yield from _validate_printer_column(column, path.child("additionalPrinterColumns").index(position))
+    yield from _validate_selectable_fields(version, path.child("selectableFields"))
 
 
-def _warning_faults(version: Object) -> Iterator[str]:
+def _check_deprecation_warning(version: Object) -> Iterator[str]:
     warning = version["deprecationWarning"]
     if not version.get("deprecated"):
         yield "can only be set for deprecated versions"
@@ -111,31 +113,31 @@ def _warning_faults(version: Object) -> Iterator[str]:
         yield f"must be <= {MAX_WARNING_CHARACTERS} characters long"
     if not warning:
         yield "must not be an empty string"
-    place = next((place for place, letter in enumerate(warning) if not letter.isprintable()), None)
+    place = next((place for place, character in enumerate(warning) if not character.isprintable()), None)
     if place is not None:
         text = "must only contain printable UTF-8 characters; non-printable character found at index"
         yield f"{text} {len(warning[:place].encode())}"
 
 
-def _scale_errors(scale: Object | None, path: Path) -> Iterator[FieldError]:
+def _validate_scale_paths(scale: Object | None, path: Path) -> Iterator[FieldError]:
     if scale is None:
         return
-    for name, above in (("specReplicasPath", ".spec."), ("statusReplicasPath", ".status.")):
-        place, given = path.child(f"scale.{name}"), scale.get(name) or ""
-        if not given:
+    for name, prefix in (("specReplicasPath", ".spec."), ("statusReplicasPath", ".status.")):
+        place, json_path = path.child(f"scale.{name}"), scale.get(name) or ""
+        if not json_path:
             yield required(place)
-        elif not given.startswith("."):
-            yield invalid(place, given, "must be a simple json path starting with .")
-        elif not given.startswith(above):
-            yield invalid(place, given, f"should be a json path under {above[:-1]}")
-    place, given = path.child("scale.labelSelectorPath"), scale.get("labelSelectorPath") or ""
-    if given and not given.startswith("."):
-        yield invalid(place, given, "must be a simple json path starting with .")
-    elif given and not given.startswith((".spec.", ".status.")):
-        yield invalid(place, given, "should be a json path under either .spec or .status")
+        elif not json_path.startswith("."):
+            yield invalid(place, json_path, "must be a simple json path starting with .")
+        elif not json_path.startswith(prefix):
+            yield invalid(place, json_path, f"should be a json path under {prefix[:-1]}")
+    place, json_path = path.child("scale.labelSelectorPath"), scale.get("labelSelectorPath") or ""
+    if json_path and not json_path.startswith("."):
+        yield invalid(place, json_path, "must be a simple json path starting with .")
+    elif json_path and not json_path.startswith((".spec.", ".status.")):
+        yield invalid(place, json_path, "should be a json path under either .spec or .status")
 
 
-def _column_errors(column: Object, path: Path) -> Iterator[FieldError]:
+def _validate_printer_column(column: Object, path: Path) -> Iterator[FieldError]:
     if not column.get("name"):
         yield required(path.child("name"))
     kind, place = column.get("type") or "", path.child("type")
@@ -144,9 +146,9 @@ def _column_errors(column: Object, path: Path) -> Iterator[FieldError]:
         yield required(place, text)
     elif kind not in COLUMN_TYPES:
         yield invalid(place, kind, text)
-    given = column.get("format") or ""
-    if given and given not in COLUMN_FORMATS:
-        yield invalid(path.child("format"), given, f"must be one of {','.join(COLUMN_FORMATS)}")
+    column_format = column.get("format") or ""
+    if column_format and column_format not in COLUMN_FORMATS:
+        yield invalid(path.child("format"), column_format, f"must be one of {','.join(COLUMN_FORMATS)}")
     json_path = column.get("jsonPath") or ""
     if not json_path:
         yield required(path.child("JSONPath"))
@@ -154,81 +156,81 @@ def _column_errors(column: Object, path: Path) -> Iterator[FieldError]:
         yield invalid(path.child("JSONPath"), json_path, "must be a simple json path starting with .")
 
 
-def _selectable_errors(version: Object, path: Path) -> Iterator[FieldError]:
+def _validate_selectable_fields(version: Object, path: Path) -> Iterator[FieldError]:
     schema, seen = (version.get("schema") or {}).get("openAPIV3Schema") or {}, set()
     for position, field in enumerate(version.get("selectableFields") or ()):
-        place, given = path.index(position).child("jsonPath"), field.get("jsonPath") or ""
-        if not given:
+        place, json_path = path.index(position).child("jsonPath"), field.get("jsonPath") or ""
+        if not json_path:
             yield required(place)
             continue
-        steps = given.removeprefix(".").split(".")
-        found, missing = _below(schema, steps)
+        steps = json_path.removeprefix(".").split(".")
+        field_schema, missing = _resolve_field_schema(schema, steps)
         if missing:
-            yield invalid(place, given, f"is an invalid path: does not refer to a valid field: {missing}")
+            yield invalid(place, json_path, f"is an invalid path: does not refer to a valid field: {missing}")
             continue
         if steps[0] == "metadata":
-            yield invalid(place, given, "must not point to fields in metadata")
-        if found.get("type") not in _SELECTABLE:
+            yield invalid(place, json_path, "must not point to fields in metadata")
+        if field_schema.get("type") not in _SELECTABLE:
             text = "must point to a field of type string, boolean or integer. "
-            yield invalid(place, given, f"{text}Enum string fields and strings with formats are allowed.")
-        if given in seen:
-            yield duplicate(place, given)
-        seen.add(given)
+            yield invalid(place, json_path, f"{text}Enum string fields and strings with formats are allowed.")
+        if json_path in seen:
+            yield duplicate(place, json_path)
+        seen.add(json_path)
     if len(seen) > MAX_SELECTABLE_FIELDS:
         yield too_many(path, len(seen), MAX_SELECTABLE_FIELDS)
 
 
-def _below(schema: Object, steps: list[str]) -> tuple[Object, str]:
+def _resolve_field_schema(schema: Object, steps: list[str]) -> tuple[Object, str]:
     """The schema of the field at the path, and the path up to the first field that is not declared."""
     for position, step in enumerate(steps):
         if position == 0 and step in ("metadata", "apiVersion", "kind"):
             return {"type": "string"}, ""
-        below = (schema.get("properties") or {}).get(step)
-        if below is None:
+        child_schema = (schema.get("properties") or {}).get(step)
+        if child_schema is None:
             return {}, ".".join(steps[: position + 1])
-        schema = below
+        schema = child_schema
     return schema, ""
 
 
-class Approval(NamedTuple):
+class ApiApproval(NamedTuple):
     """The approval state of a definition in a Kubernetes community group, read from its approval annotation."""
 
-    given: bool
+    approved: bool
     reason: str
     """The reason of the condition ``KubernetesAPIApprovalPolicyConformant``."""
     message: str
 
 
-def is_protected(group: str) -> bool:
+def is_protected_group(group: str) -> bool:
     """Whether the definitions of the group need an approval."""
     return f".{group}".endswith((".k8s.io", ".kubernetes.io"))
 
 
-def approval_of(annotations: Mapping[str, str]) -> Approval:
-    given = annotations.get(APPROVED) or ""
+def read_approval(annotations: Mapping[str, str]) -> ApiApproval:
+    annotation = annotations.get(APPROVED) or ""
     start = f"protected groups must have approval annotation {quote(APPROVED)}"
     source = "see https://github.com/kubernetes/enhancements/pull/1111"
-    if not given:
-        return Approval(False, "MissingAnnotation", f"{start}, {source}")
-    if given.startswith("unapproved"):
-        return Approval(False, "UnapprovedAnnotation", f"not approved: {quote(given)}")
-    parts = urlsplit(given)
+    if not annotation:
+        return ApiApproval(False, "MissingAnnotation", f"{start}, {source}")
+    if annotation.startswith("unapproved"):
+        return ApiApproval(False, "UnapprovedAnnotation", f"not approved: {quote(annotation)}")
+    parts = urlsplit(annotation)
     if parts.scheme and parts.netloc:
-        return Approval(True, "ApprovedAnnotation", f"approved in {given}")
-    why = f'{start} with either a URL or a reason starting with "unapproved", {source}'
-    return Approval(False, "InvalidAnnotation", why)
+        return ApiApproval(True, "ApprovedAnnotation", f"approved in {annotation}")
+    message = f'{start} with either a URL or a reason starting with "unapproved", {source}'
+    return ApiApproval(False, "InvalidAnnotation", message)
 
 
 def approval_errors(new: Object, old: Object | None) -> Iterator[FieldError]:
     """Validates the approval annotation. An update may keep the old approval state, even an invalid one."""
-    if not is_protected((new.get("spec") or {}).get("group") or ""):
+    if not is_protected_group((new.get("spec") or {}).get("group") or ""):
         return
     annotations = new["metadata"].get("annotations") or {}
-    found = approval_of(annotations)
-    if old is not None and approval_of(old["metadata"].get("annotations") or {}).reason == found.reason:
+    approval = read_approval(annotations)
+    if old is not None and read_approval(old["metadata"].get("annotations") or {}).reason == approval.reason:
         return
     path = Path("metadata").child("annotations").key(APPROVED)
-    if found.reason == "MissingAnnotation":
-        yield required(path, found.message)
-    elif found.reason == "InvalidAnnotation":
-        yield invalid(path, annotations[APPROVED], found.message)
+    if approval.reason == "MissingAnnotation":
+        yield required(path, approval.message)
+    elif approval.reason == "InvalidAnnotation":
+        yield invalid(path, annotations[APPROVED], approval.message)

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from orchestrator.api.custom.compiled import Compiled
+from orchestrator.api.custom.compiled import CompiledSchema
 from orchestrator.api.custom.declaration import REVIEW_VERSIONS
-from orchestrator.api.discovery import version_order
+from orchestrator.api.discovery import version_sort_key
 from orchestrator.api.schema import Resource, Subresource, Type
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
 
 CUSTOM_PATCH_TYPES = ("application/json-patch+json", "application/merge-patch+json", "application/apply-patch+yaml")
-"""Media types of patches for custom resources. A strategic merge needs facts that only built-in kinds have."""
+"""Media types of patches for custom resources. A strategic merge needs metadata that only built-in kinds have."""
 VERBS = ("create", "delete", "deletecollection", "get", "list", "patch", "update", "watch")
 
 
@@ -40,7 +40,7 @@ class ConversionWebhook:
 class CustomResource(Resource):
     """One version of a custom kind. ``versions`` are all versions of the kind, served or not, by name."""
 
-    compiled: Compiled
+    compiled: CompiledSchema
     storage: str
     selectable: tuple[str, ...] = ()
     scale: ScalePaths | None = None
@@ -49,7 +49,7 @@ class CustomResource(Resource):
     changed: bool = False
     """The definition was changed, so that stored objects can be older than the schema."""
     deprecation: str = ""
-    """The warning in each answer to a request for this version; "" if it is not deprecated."""
+    """The warning in each response to a request for this version; "" if it is not deprecated."""
     webhook: ConversionWebhook | None = None
     """Converts objects between the versions; None: they differ in their apiVersion alone."""
     versions: dict[str, CustomResource]
@@ -72,31 +72,31 @@ class CustomResource(Resource):
         return self.compiled.rules
 
     @property
-    def rewritten(self) -> bool:
+    def needs_conversion(self) -> bool:
         """Whether stored objects must be converted when read."""
         return self.changed or len(self.versions) > 1 or self.compiled.has_defaults
 
     @property
-    def stored(self) -> CustomResource:
+    def storage_resource(self) -> CustomResource:
         return self.versions[self.storage]
 
     def read(self, obj: Object) -> Object:
         """A stored object in this version, with conversion strategy ``None``. ``obj`` may be changed."""
-        made = self.current(obj)
-        if made["apiVersion"] == self.api_version:
-            return made
-        return self.converted(made | {"apiVersion": self.api_version})
+        normalized = self.normalize_stored(obj)
+        if normalized["apiVersion"] == self.api_version:
+            return normalized
+        return self.prune_converted(normalized | {"apiVersion": self.api_version})
 
-    def current(self, obj: Object) -> Object:
+    def normalize_stored(self, obj: Object) -> Object:
         """A stored object adapted to the current schema of its own version: pruned, with new defaults.
 
         ``obj`` may be changed. Only this version's defaults apply: a conversion adds none.
         """
-        source = self.versions.get(obj["apiVersion"].rpartition("/")[2], self.stored)
+        source = self.versions.get(obj["apiVersion"].rpartition("/")[2], self.storage_resource)
         source.compiled.normalize(obj)
         return obj
 
-    def converted(self, obj: Object) -> Object:
+    def prune_converted(self, obj: Object) -> Object:
         """An object that was converted to this version, without the fields that the version does not have.
 
         ``obj`` may be changed.
@@ -105,34 +105,40 @@ class CustomResource(Resource):
         return obj
 
 
-def resources_of(definition: Object) -> list[CustomResource]:
+def build_served_resources(definition: Object) -> list[CustomResource]:
     """The served versions of a definition. Raises KeyError or TypeError if the definition was not validated.
 
     While a definition without served versions is being deleted, its storage version is served, so that its objects can
     be deleted too.
     """
     spec, metadata = definition["spec"], definition["metadata"]
-    storage = next(each["name"] for each in spec["versions"] if each.get("storage"))
+    storage = next(entry["name"] for entry in spec["versions"] if entry.get("storage"))
     versions: dict[str, CustomResource] = {}
     for version in spec["versions"]:
-        versions[version["name"]] = _resource(definition, version, storage, versions)
-    served = {each["name"] for each in spec["versions"] if each.get("served")}
+        versions[version["name"]] = _build_resource(definition, version, storage, versions)
+    served = {entry["name"] for entry in spec["versions"] if entry.get("served")}
     if not served and metadata.get("deletionTimestamp"):
         served = {storage}
     assert metadata["name"]
-    return [each for name, each in versions.items() if name in served]
+    return [resource for name, resource in versions.items() if name in served]
 
 
-def _resource(definition: Object, version: Object, storage: str, versions: dict[str, CustomResource]) -> CustomResource:
+def _build_resource(
+    definition: Object, version: Object, storage: str, versions: dict[str, CustomResource]
+) -> CustomResource:
     spec = definition["spec"]
     group, names = spec["group"], accepted_names(definition)
     subresources = version.get("subresources") or {}
-    below = {}
+    served_subresources = {}
     if "status" in subresources:
-        below["status"] = Subresource("status", ("get", "patch", "update"), group, version["name"], names["kind"])
+        served_subresources["status"] = Subresource(
+            "status", ("get", "patch", "update"), group, version["name"], names["kind"]
+        )
     if subresources.get("scale"):
-        below["scale"] = Subresource("scale", ("get", "patch", "update"), "autoscaling", "v1", "Scale")
-    selectable = tuple(each["jsonPath"].lstrip(".") for each in version.get("selectableFields") or ())
+        served_subresources["scale"] = Subresource("scale", ("get", "patch", "update"), "autoscaling", "v1", "Scale")
+    selectable = tuple(
+        selectable_field["jsonPath"].lstrip(".") for selectable_field in version.get("selectableFields") or ()
+    )
     return CustomResource(
         group,
         version["name"],
@@ -143,15 +149,15 @@ def _resource(definition: Object, version: Object, storage: str, versions: dict[
         short_names=tuple(names.get("shortNames") or ()),
         categories=tuple(names.get("categories") or ()),
         verbs=VERBS,
-        subresources=below,
-        compiled=Compiled(definition, version, selectable),
+        subresources=served_subresources,
+        compiled=CompiledSchema(definition, version, selectable),
         storage=storage,
         selectable=selectable,
-        scale=_scale_paths(subresources.get("scale")),
+        scale=_read_scale_paths(subresources.get("scale")),
         terminating=bool(definition["metadata"].get("deletionTimestamp")),
         changed=definition["metadata"].get("generation", 1) > 1,
-        deprecation=_deprecation(spec, version),
-        webhook=_webhook(definition),
+        deprecation=_build_deprecation_warning(spec, version),
+        webhook=_read_conversion_webhook(definition),
         versions=versions,
     )
 
@@ -163,29 +169,40 @@ def accepted_names(definition: Object) -> Object:
     return accepted if accepted.get("kind") and accepted.get("plural") else definition["spec"]["names"]
 
 
-def _scale_paths(scale: Object | None) -> ScalePaths | None:
+def _read_scale_paths(scale: Object | None) -> ScalePaths | None:
     if not scale:
         return None
     return ScalePaths(scale["specReplicasPath"], scale["statusReplicasPath"], scale.get("labelSelectorPath") or "")
 
 
-def _deprecation(spec: Object, version: Object) -> str:
+def _build_deprecation_warning(spec: Object, version: Object) -> str:
     """The warning for a deprecated version: its ``deprecationWarning``, or a default that names a newer version."""
     if not version.get("deprecated"):
         return ""
     if version.get("deprecationWarning") is not None:
         return str(version["deprecationWarning"])
     group, kind, name = spec["group"], spec["names"]["kind"], version["name"]
-    others = [each["name"] for each in spec["versions"] if each.get("served") and not each.get("deprecated")]
-    better = min((each for each in others if version_order(each) < version_order(name)), key=version_order, default="")
+    others = [entry["name"] for entry in spec["versions"] if entry.get("served") and not entry.get("deprecated")]
+    newer_version = min(
+        (other for other in others if version_sort_key(other) < version_sort_key(name)),
+        key=version_sort_key,
+        default="",
+    )
     text = f"{group}/{name} {kind} is deprecated"
-    return f"{text}; use {group}/{better} {kind}" if better else text
+    return f"{text}; use {group}/{newer_version} {kind}" if newer_version else text
 
 
-def _webhook(definition: Object) -> ConversionWebhook | None:
+def _read_conversion_webhook(definition: Object) -> ConversionWebhook | None:
     conversion = definition["spec"].get("conversion") or {}
     if conversion.get("strategy") != "Webhook" or len(definition["spec"]["versions"]) < 2:
         return None
     webhook = conversion["webhook"]
-    version = next((each for each in webhook.get("conversionReviewVersions") or () if each in REVIEW_VERSIONS), "")
+    version = next(
+        (
+            review_version
+            for review_version in webhook.get("conversionReviewVersions") or ()
+            if review_version in REVIEW_VERSIONS
+        ),
+        "",
+    )
     return ConversionWebhook(definition["metadata"]["name"], webhook.get("clientConfig") or {}, version)

@@ -11,27 +11,27 @@ from collections.abc import Callable, Mapping
 from datetime import date
 from ipaddress import AddressValueError, IPv6Address
 
-from orchestrator.apimachinery.names import dns_label, dns_subdomain
+from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain
 
 NUMBER_FORMATS = {"integer": ("int32", "int64"), "number": ("float", "double")}
 """The formats of numbers that Kubernetes knows."""
 
-Check = Callable[[str], object]
+FormatCheck = Callable[[str], object]
 
 
-def is_known(name: str, type_name: str) -> bool:
+def is_known_format(name: str, type_name: str) -> bool:
     """Whether values of the type are checked for the format."""
     if type_name in ("", "string"):
-        return check_of(name) is not None
+        return get_format_check(name) is not None
     return name in NUMBER_FORMATS.get(type_name, ())
 
 
-def check_of(name: str) -> Check | None:
+def get_format_check(name: str) -> FormatCheck | None:
     """The function that tests a string for this format; None if the format is unknown. Ignores hyphens in ``name``."""
     return FORMATS.get(name.replace("-", ""))
 
 
-def _matches(pattern: str) -> Check:
+def _make_pattern_check(pattern: str) -> FormatCheck:
     return re.compile(pattern, re.ASCII).fullmatch
 
 
@@ -61,14 +61,14 @@ _AUTHORITY = re.compile(
 )
 
 
-def _is_host(text: str) -> bool:
+def _is_hostname(text: str) -> bool:
     """A single label with at most one hyphen, or a domain whose last label has two letters or more."""
     if len(text.encode()) > 255 or any(len(label.encode()) > 63 for label in text.split(".")):
         return False
-    return _HOST.fullmatch("".join(map(_class_of, text))) is not None
+    return _HOST.fullmatch("".join(map(_classify_character, text))) is not None
 
 
-def _class_of(char: str) -> str:
+def _classify_character(char: str) -> str:
     """Maps a letter of any script to ``a``, and a digit or symbol to ``0``. Other characters stay unchanged."""
     category = unicodedata.category(char)[0]
     if category == "L":
@@ -83,12 +83,12 @@ def _is_ipv4(text: str) -> bool:
     """Leading zeros are accepted, and so are IPv6 addresses that end with an IPv4 address."""
     head, _, tail = text.rpartition(":")
     parts = tail.split(".")
-    if len(parts) != 4 or not all(_is_below(256, part) for part in parts):
+    if len(parts) != 4 or not all(_is_number_below(256, part) for part in parts):
         return False
     return not head or _is_ipv6(f"{head}:{'.'.join(str(int(part)) for part in parts)}")
 
 
-def _is_below(bound: int, digits: str) -> bool:
+def _is_number_below(bound: int, digits: str) -> bool:
     return digits.isascii() and digits.isdigit() and int(digits[-9:]) < bound and not digits[:-9].strip("0")
 
 
@@ -100,11 +100,11 @@ def _is_ipv6(text: str) -> bool:
     return "%" not in text
 
 
-def _is_network(text: str) -> bool:
+def _is_cidr(text: str) -> bool:
     address, _, length = text.partition("/")
     if ":" not in address:
-        return _is_below(33, length) and _is_ipv4(address)
-    return _is_below(129, length) and _is_ipv6(address)
+        return _is_number_below(33, length) and _is_ipv4(address)
+    return _is_number_below(129, length) and _is_ipv6(address)
 
 
 def _is_mac(text: str) -> bool:
@@ -128,9 +128,9 @@ def _is_date(text: str) -> bool:
 _DATE = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 
 
-def _is_time(text: str) -> bool:
-    found = _TIME.fullmatch(text)
-    return found is not None and _is_date(found[1])
+def _is_datetime(text: str) -> bool:
+    match = _TIME.fullmatch(text)
+    return match is not None and _is_date(match[1])
 
 
 _TIME = re.compile(
@@ -144,10 +144,10 @@ def _is_duration(text: str) -> bool:
     if _GO_DURATION.fullmatch(text):
         return True
     amounts = _AMOUNT.findall(text)
-    return any(_UNIT.match(unit) for _, unit in amounts) and all(map(_fits, (number for number, _ in amounts)))
+    return any(_UNIT.match(unit) for _, unit in amounts) and all(map(_fits_int64, (number for number, _ in amounts)))
 
 
-def _fits(digits: str) -> bool:
+def _fits_int64(digits: str) -> bool:
     """Whether the number has 64 bits at most."""
     digits = digits.lstrip("0")
     return len(digits) < 20 and int(digits or "0") < 1 << 63
@@ -182,7 +182,7 @@ def _is_credit_card(text: str) -> bool:
     if not _CARD.fullmatch(digits):
         return False
     doubled = (int(digit) * (1 + place % 2) for place, digit in enumerate(reversed(digits)))
-    return not sum(each - 9 if each > 9 else each for each in doubled) % 10
+    return not sum(product - 9 if product > 9 else product for product in doubled) % 10
 
 
 _CARD = re.compile(
@@ -201,35 +201,35 @@ _HEX = "[0-9A-Fa-f]"
 _COLOUR = r"\s*(0|[1-9][0-9]?|1[0-9]{2}|2[0-4][0-9]|25[0-5])\s*"
 
 
-def _uuid(version: str = _HEX, variant: str = _HEX) -> Check:
-    return _matches(f"{_HEX}{{8}}-?{_HEX}{{4}}-?{version}{_HEX}{{3}}-?{variant}{_HEX}{{3}}-?{_HEX}{{12}}")
+def _make_uuid_check(version: str = _HEX, variant: str = _HEX) -> FormatCheck:
+    return _make_pattern_check(f"{_HEX}{{8}}-?{_HEX}{{4}}-?{version}{_HEX}{{3}}-?{variant}{_HEX}{{3}}-?{_HEX}{{12}}")
 
 
-FORMATS: Mapping[str, Check] = {
-    "bsonobjectid": _matches(f"{_HEX}{{24}}"),
-    "byte": _matches(r"([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=|[A-Za-z0-9+/]{4})"),
-    "cidr": _is_network,
+FORMATS: Mapping[str, FormatCheck] = {
+    "bsonobjectid": _make_pattern_check(f"{_HEX}{{24}}"),
+    "byte": _make_pattern_check(r"([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=|[A-Za-z0-9+/]{4})"),
+    "cidr": _is_cidr,
     "creditcard": _is_credit_card,
     "date": _is_date,
-    "datetime": _is_time,
+    "datetime": _is_datetime,
     "duration": _is_duration,
-    "email": _matches(rf"[ \t]*+({_MAILBOX}|{_ANGLED}|{_PHRASE}:[ \t]*+{_ANGLED};){_COMMENTS}[ \t]*+"),
-    "hexcolor": _matches(f"#?({_HEX}{{3}}|{_HEX}{{6}})"),
-    "hostname": _is_host,
+    "email": _make_pattern_check(rf"[ \t]*+({_MAILBOX}|{_ANGLED}|{_PHRASE}:[ \t]*+{_ANGLED};){_COMMENTS}[ \t]*+"),
+    "hexcolor": _make_pattern_check(f"#?({_HEX}{{3}}|{_HEX}{{6}})"),
+    "hostname": _is_hostname,
     "ipv4": _is_ipv4,
     "ipv6": _is_ipv6,
     "isbn": lambda text: _is_isbn10(text) or _is_isbn13(text),
     "isbn10": _is_isbn10,
     "isbn13": _is_isbn13,
-    "k8slongname": lambda text: not dns_subdomain(text),
-    "k8sshortname": lambda text: not dns_label(text),
+    "k8slongname": lambda text: not check_dns_subdomain(text),
+    "k8sshortname": lambda text: not check_dns_label(text),
     "mac": _is_mac,
     "password": lambda text: True,
-    "rgbcolor": _matches(rf"rgb\({_COLOUR},{_COLOUR},{_COLOUR}\)"),
-    "ssn": _matches(r"[0-9]{3}[- ][0-9]{2}[- ][0-9]{4}"),
+    "rgbcolor": _make_pattern_check(rf"rgb\({_COLOUR},{_COLOUR},{_COLOUR}\)"),
+    "ssn": _make_pattern_check(r"[0-9]{3}[- ][0-9]{2}[- ][0-9]{4}"),
     "uri": _is_uri,
-    "uuid": _uuid(),
-    "uuid3": _uuid("3"),
-    "uuid4": _uuid("4", "[89ABab]"),
-    "uuid5": _uuid("5", "[89ABab]"),
+    "uuid": _make_uuid_check(),
+    "uuid3": _make_uuid_check("3"),
+    "uuid4": _make_uuid_check("4", "[89ABab]"),
+    "uuid5": _make_uuid_check("5", "[89ABab]"),
 }

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from orchestrator.api.custom.formats import is_known
+from orchestrator.api.custom.formats import is_known_format
 from orchestrator.api.custom.structural import JUNCTORS
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
 
 
-def ineffective(schemas: Iterable[Object]) -> list[str]:
+def warn_ineffective_settings(schemas: Iterable[Object]) -> list[str]:
     """The distinct warnings about unknown formats, and about lists of type ``set`` that hold objects or arrays."""
     formats: dict[str, None] = {}
     sets: set[str] = set()
-    for schema in _every(schemas):
+    for schema in _iter_nested_schemas(schemas):
         name = schema.get("format")
-        if name and not is_known(name, schema.get("type") or ""):
+        if name and not is_known_format(name, schema.get("type") or ""):
             formats[f"unrecognized format {quote(name)}"] = None
         if schema.get("x-kubernetes-list-type") == "set":
             kind = (schema.get("items") or {}).get("type")
@@ -28,16 +28,16 @@ def ineffective(schemas: Iterable[Object]) -> list[str]:
     return [*formats, *sorted(sets)]
 
 
-def _every(schemas: Iterable[Object]) -> Iterator[Object]:
+def _iter_nested_schemas(schemas: Iterable[Object]) -> Iterator[Object]:
     """Yields the schemas and all their nested schemas."""
-    left = list(schemas)
-    while left:
-        schema = left.pop()
+    pending = list(schemas)
+    while pending:
+        schema = pending.pop()
         yield schema
-        left.extend((schema.get("properties") or {}).values())
+        pending.extend((schema.get("properties") or {}).values())
         for key in ("items", "additionalProperties", "not"):
             if isinstance(schema.get(key), dict):
-                left.append(schema[key])
+                pending.append(schema[key])
         for key in JUNCTORS:
             if isinstance(schema.get(key), list):
-                left.extend(schema[key])
+                pending.extend(schema[key])

@@ -9,62 +9,68 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from orchestrator.apimachinery.copying import deep
+from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.encoded import Object
 
 Normalize = Callable[[Any], None]
 """Changes a value in place."""
 
-UNKNOWN = "x-kubernetes-preserve-unknown-fields"
+PRESERVE_UNKNOWN_FIELDS = "x-kubernetes-preserve-unknown-fields"
 EMBEDDED = "x-kubernetes-embedded-resource"
 _TYPE_META = ("apiVersion", "kind", "metadata")
 _SCALARS = frozenset(("string", "integer", "number", "boolean"))
 
 
-def normalizer(schema: Object, *, defaults: bool = True) -> Normalize:
+def build_normalizer(schema: Object, *, defaults: bool = True) -> Normalize:
     """The function that normalizes whole objects. It sets no defaults if ``defaults`` is false, as for conversions."""
-    return _normalizer({**schema, EMBEDDED: True}, defaults, kept=False) or _nothing
+    return _compile_normalizer({**schema, EMBEDDED: True}, defaults, preserve_unknown=False) or _leave_unchanged
 
 
 def has_defaults(schema: Object) -> bool:
     """Whether the schema has a default at any depth."""
     if "default" in schema:
         return True
-    below = [*(schema.get("properties") or {}).values(), schema.get("items"), schema.get("additionalProperties")]
-    return any(isinstance(each, dict) and has_defaults(each) for each in below)
+    children = [*(schema.get("properties") or {}).values(), schema.get("items"), schema.get("additionalProperties")]
+    return any(isinstance(child, dict) and has_defaults(child) for child in children)
 
 
-def _nothing(value: Any) -> None:
+def _leave_unchanged(value: Any) -> None:
     """The normalizer for schemas whose values never need a change."""
 
 
-def _normalizer(schema: Object, defaults: bool, *, kept: bool) -> Normalize | None:
-    """Returns None if values of this schema never need a change. ``kept``: the enclosing list keeps unknown fields."""
-    kept = kept or bool(schema.get(UNKNOWN))
+def _compile_normalizer(schema: Object, defaults: bool, *, preserve_unknown: bool) -> Normalize | None:
+    """Compiles the normalizer of a schema, or returns None if its values never need a change.
+
+    ``preserve_unknown`` says that the enclosing list preserves unknown fields.
+    """
+    preserve_unknown = preserve_unknown or bool(schema.get(PRESERVE_UNKNOWN_FIELDS))
     if schema.get("type") in _SCALARS or schema.get("x-kubernetes-int-or-string"):
         return None
     if isinstance(schema.get("items"), dict):
-        return _of_list(schema["items"], defaults, kept)
-    if kept and not schema.get("properties") and not isinstance(schema.get("additionalProperties"), dict):
+        return _compile_list_normalizer(schema["items"], defaults, preserve_unknown)
+    if preserve_unknown and not schema.get("properties") and not isinstance(schema.get("additionalProperties"), dict):
         return None
-    return _of_object(schema, defaults, kept)
+    return _compile_object_normalizer(schema, defaults, preserve_unknown)
 
 
-def _has_default(schema: Object) -> bool:
+def _is_null_defaulted(schema: Object) -> bool:
     """Whether a null value is replaced by the schema's default."""
     return "default" in schema and not schema.get("nullable")
 
 
-def _of_list(schema: Object, defaults: bool, kept: bool) -> Normalize | None:
-    inner, filled = _normalizer(schema, defaults, kept=kept), defaults and _has_default(schema)
-    if inner is None and not filled:
+def _compile_list_normalizer(schema: Object, defaults: bool, preserve_unknown: bool) -> Normalize | None:
+    inner, fills_nulls = (
+        _compile_normalizer(schema, defaults, preserve_unknown=preserve_unknown),
+        defaults and _is_null_defaulted(schema),
+    )
+    if inner is None and not fills_nulls:
         return None
 
     def normalize(value: Any) -> None:
         if value.__class__ is not list:
             return
-        if filled and None in value:
-            value[:] = [deep(schema["default"]) if item is None else item for item in value]
+        if fills_nulls and None in value:
+            value[:] = [deep_copy(schema["default"]) if item is None else item for item in value]
         if inner is not None:
             for item in value:
                 inner(item)
@@ -72,45 +78,49 @@ def _of_list(schema: Object, defaults: bool, kept: bool) -> Normalize | None:
     return normalize
 
 
-def _of_object(schema: Object, defaults: bool, kept: bool) -> Normalize:
+def _compile_object_normalizer(schema: Object, defaults: bool, preserve_unknown: bool) -> Normalize:
     properties, rest = schema.get("properties") or {}, schema.get("additionalProperties")
-    kept = kept or rest is True
-    fields = {name: _field(below, defaults) for name, below in properties.items()}
+    preserve_unknown = preserve_unknown or rest is True
+    fields = {name: _compile_field(child_schema, defaults) for name, child_schema in properties.items()}
     if schema.get(EMBEDDED):
         fields |= dict.fromkeys(_TYPE_META, (None, False))
-    others = _field(rest, defaults) if isinstance(rest, dict) else None
-    refilled = rest if isinstance(rest, dict) and defaults and _has_default(rest) else None
-    missing = [(name, below) for name, below in properties.items() if defaults and "default" in below]
+    others = _compile_field(rest, defaults) if isinstance(rest, dict) else None
+    refilled = rest if isinstance(rest, dict) and defaults and _is_null_defaulted(rest) else None
+    missing = [
+        (name, child_schema) for name, child_schema in properties.items() if defaults and "default" in child_schema
+    ]
 
     def normalize(value: Any) -> None:
         if value.__class__ is not dict:
             return
-        gone = []
+        pruned_names = []
         for name, item in value.items():
-            found = fields.get(name, others)
-            if found is None:
-                if not kept:
-                    gone.append(name)
+            field_entry = fields.get(name, others)
+            if field_entry is None:
+                if not preserve_unknown:
+                    pruned_names.append(name)
             elif item is None:
-                if found[1]:
-                    gone.append(name)
-            elif found[0] is not None:
-                found[0](item)
-        for name in gone:
+                if field_entry[1]:
+                    pruned_names.append(name)
+            elif field_entry[0] is not None:
+                field_entry[0](item)
+        for name in pruned_names:
             del value[name]
-        for name, below in missing:
-            if name not in value or (value[name] is None and not below.get("nullable")):
-                value[name] = made = deep(below["default"])
+        for name, child_schema in missing:
+            if name not in value or (value[name] is None and not child_schema.get("nullable")):
+                value[name] = default_value = deep_copy(child_schema["default"])
                 inner = fields[name][0]
                 if inner is not None:
-                    inner(made)
+                    inner(default_value)
         if refilled is not None:
             for name in [name for name, item in value.items() if item is None and name not in fields]:
-                value[name] = deep(refilled["default"])
+                value[name] = deep_copy(refilled["default"])
 
     return normalize
 
 
-def _field(schema: Object, defaults: bool) -> tuple[Normalize | None, bool]:
+def _compile_field(schema: Object, defaults: bool) -> tuple[Normalize | None, bool]:
     """Returns the field's normalizer, and whether the field is removed if it is null."""
-    return _normalizer(schema, defaults, kept=False), not schema.get("nullable") and "default" not in schema
+    return _compile_normalizer(schema, defaults, preserve_unknown=False), not schema.get(
+        "nullable"
+    ) and "default" not in schema

@@ -5,54 +5,55 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from orchestrator.api.cells import AGE, NAME, name_and_age, name_of
+from orchestrator.api.cells import AGE, NAME, build_name_age_row, name_of
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.jsonpath import PathError, find, text
+from orchestrator.apimachinery.jsonpath import PathError, find, format_value
 from orchestrator.apimachinery.tables import Column
-from orchestrator.apimachinery.timestamps import age
+from orchestrator.apimachinery.timestamps import format_age
 
 AGE_AS_DATE = Column("Age", "date", "", AGE.description)
 
-Row = Callable[[Object, float], list[Any]]
+RowBuilder = Callable[[Object, float], list[Any]]
 
 
-def columns_of(version: Object) -> tuple[tuple[Column, ...], Row]:
+def build_printer_columns(version: Object) -> tuple[tuple[Column, ...], RowBuilder]:
     """The columns of one version of a definition, and a function that makes the cells of a row."""
-    given = version.get("additionalPrinterColumns") or []
-    if not given:
-        return (NAME, AGE_AS_DATE), name_and_age
+    printer_columns = version.get("additionalPrinterColumns") or []
+    if not printer_columns:
+        return (NAME, AGE_AS_DATE), build_name_age_row
     columns = tuple(
         Column(
-            each["name"],
-            each.get("type", "string"),
-            each.get("format", ""),
-            each.get("description") or f"Custom resource definition column (in JSONPath format): {each['jsonPath']}",
-            each.get("priority", 0),
+            column["name"],
+            column.get("type", "string"),
+            column.get("format", ""),
+            column.get("description")
+            or f"Custom resource definition column (in JSONPath format): {column['jsonPath']}",
+            column.get("priority", 0),
         )
-        for each in given
+        for column in printer_columns
     )
-    cells = [(each["jsonPath"], each.get("type", "string")) for each in given]
+    cells = [(column["jsonPath"], column.get("type", "string")) for column in printer_columns]
 
-    def row(obj: Object, now: float) -> list[Any]:
-        return [name_of(obj), *(_cell(obj, path, kind, now) for path, kind in cells)]
+    def build_row(obj: Object, now: float) -> list[Any]:
+        return [name_of(obj), *(_build_cell(obj, path, kind, now) for path, kind in cells)]
 
-    return (NAME, *columns), row
+    return (NAME, *columns), build_row
 
 
-def _cell(obj: Object, path: str, kind: str, now: float) -> Any:
+def _build_cell(obj: Object, path: str, kind: str, now: float) -> Any:
     """The first value at the path if it has the column's type; None for an empty cell."""
     try:
-        found = find(path, obj)
+        matches = find(path, obj)
     except PathError:
         return None
-    if not found:
+    if not matches:
         return None
-    value = found[0]
+    value = matches[0]
     match kind:
         case "string":
-            return "<no value>" if value is None else text(value)
+            return "<no value>" if value is None else format_value(value)
         case "date":
-            return age(value, now) if isinstance(value, str) else None
+            return format_age(value, now) if isinstance(value, str) else None
         case "boolean":
             return value if isinstance(value, bool) else None
     if not isinstance(value, int | float) or isinstance(value, bool):

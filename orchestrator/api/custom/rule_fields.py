@@ -5,7 +5,7 @@ from __future__ import annotations
 from orchestrator.apimachinery.encoded import Object
 
 RULES = "x-kubernetes-validations"
-ADVICE = (
+COST_ADVICE = (
     "try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, maps, and strings are"
     " declared"
 )
@@ -15,5 +15,5 @@ ADVICE = (
 def has_rules(schema: Object) -> bool:
     if schema.get(RULES):
         return True
-    below = [*(schema.get("properties") or {}).values(), schema.get("items"), schema.get("additionalProperties")]
-    return any(isinstance(each, dict) and has_rules(each) for each in (*below, *(schema.get("allOf") or ())))
+    children = [*(schema.get("properties") or {}).values(), schema.get("items"), schema.get("additionalProperties")]
+    return any(isinstance(child, dict) and has_rules(child) for child in (*children, *(schema.get("allOf") or ())))

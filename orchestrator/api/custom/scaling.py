@@ -7,7 +7,7 @@ from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, invalid
-from orchestrator.apimachinery.strategic_patch import go_text
+from orchestrator.apimachinery.strategic_patch import format_go_value
 
 MAX_REPLICAS = (1 << 31) - 1
 """A Scale holds its replicas in 32 bits."""
@@ -24,20 +24,20 @@ GO_TYPES = {
 def scale_errors(scale: Object, new: Object, old: Object | None) -> Iterator[FieldError]:
     """The errors for replicas that no Scale can hold. A value that does not change is accepted."""
     for path in (scale["specReplicasPath"], scale["statusReplicasPath"]):
-        value, unreached = found = _followed(new, path)
-        if value is None or found == _followed(old, path):
+        value, unreached = resolved = _resolve_path(new, path)
+        if value is None or resolved == _resolve_path(old, path):
             continue
         if unreached:
-            yield _mistyped(path, unreached, value, "map[string]interface{}")
-        elif not _is_whole(value):
-            yield _mistyped(path, path, value, "int64")
+            yield _build_accessor_error(path, unreached, value, "map[string]interface{}")
+        elif not _is_whole_number(value):
+            yield _build_accessor_error(path, path, value, "int64")
         elif value < 0:
             yield invalid(path, value, "should be a non-negative integer")
         elif value > MAX_REPLICAS:
             yield invalid(path, value, f"should be less than or equal to {MAX_REPLICAS}")
 
 
-def _followed(value: Any, path: str) -> tuple[Any, str]:
+def _resolve_path(value: Any, path: str) -> tuple[Any, str]:
     """The value at ``path`` and "". A value on the way that is no object comes with the path of the field it lacks."""
     keys = path.removeprefix(".").split(".")
     for depth, key in enumerate(keys, 1):
@@ -47,10 +47,10 @@ def _followed(value: Any, path: str) -> tuple[Any, str]:
     return value, ""
 
 
-def _is_whole(value: Any) -> bool:
+def _is_whole_number(value: Any) -> bool:
     return type(value) in (int, float) and value % 1 == 0
 
 
-def _mistyped(path: str, place: str, value: Any, expected: str) -> FieldError:
-    found = f"{go_text(value)} is of the type {GO_TYPES.get(type(value), 'string')}"
-    return invalid(path, 0, f"{place} accessor error: {found}, expected {expected}")
+def _build_accessor_error(path: str, place: str, value: Any, expected: str) -> FieldError:
+    actual = f"{format_go_value(value)} is of the type {GO_TYPES.get(type(value), 'string')}"
+    return invalid(path, 0, f"{place} accessor error: {actual}, expected {expected}")

@@ -17,32 +17,32 @@ _EXTENSIONS = ((MAP_TYPE, "object", ("atomic", "granular")), (LIST_TYPE, "array"
 """Each extension with the type that can have it, and its values."""
 
 
-def must_be(schema: Object, key: str, wanted: str, path: Path, condition: str) -> Iterator[FieldError]:
+def require_keyword_value(schema: Object, key: str, expected: str, path: Path, condition: str) -> Iterator[FieldError]:
     """An error unless the keyword ``key`` has the value that ``condition`` demands."""
-    found, text = schema.get(key), f"must be {wanted} if {condition}"
-    if found != wanted:
-        yield invalid(path.child(key), found, text) if found else required(path.child(key), text)
+    actual, text = schema.get(key), f"must be {expected} if {condition}"
+    if actual != expected:
+        yield invalid(path.child(key), actual, text) if actual else required(path.child(key), text)
 
 
 def topology_errors(schema: Object, path: Path) -> Iterator[FieldError]:
     """The errors in the list type, the map type and the keys of one schema, not of those below it."""
     for name, kind, values in _EXTENSIONS:
         if schema.get(name) is not None:
-            yield from must_be(schema, "type", kind, path, f"{name} is specified")
+            yield from require_keyword_value(schema, "type", kind, path, f"{name} is specified")
             if schema[name] not in values:
                 yield not_supported(path.child(name), schema[name], values)
     if schema.get(KEYS):
-        yield from must_be(schema, LIST_TYPE, "map", path, f"{KEYS} is non-empty")
+        yield from require_keyword_value(schema, LIST_TYPE, "map", path, f"{KEYS} is non-empty")
     merged, items = schema.get(LIST_TYPE), schema.get("items")
     if merged == "map":
-        yield from _of_map(schema, path)
+        yield from _validate_map_list(schema, path)
     elif merged == "set" and schema.get("type") == "array" and isinstance(items, dict):
-        yield from _of_set(items, path.child("items"))
+        yield from _validate_set_items(items, path.child("items"))
     if merged in ("map", "set") and isinstance(items, dict) and items.get("nullable"):
         yield forbidden(path.child("items", "nullable"), f"cannot be nullable when {LIST_TYPE} is {merged}")
 
 
-def _of_set(items: Object, path: Path) -> Iterator[FieldError]:
+def _validate_set_items(items: Object, path: Path) -> Iterator[FieldError]:
     text = f"must be atomic as item of a list with {LIST_TYPE}=set"
     if items.get("type") == "array" and items.get(LIST_TYPE) not in (None, "atomic"):
         yield invalid(path.child(LIST_TYPE), items[LIST_TYPE], text)
@@ -50,7 +50,7 @@ def _of_set(items: Object, path: Path) -> Iterator[FieldError]:
         yield invalid(path.child(MAP_TYPE), items.get(LIST_TYPE), text)
 
 
-def _of_map(schema: Object, path: Path) -> Iterator[FieldError]:
+def _validate_map_list(schema: Object, path: Path) -> Iterator[FieldError]:
     keys, items = schema.get(KEYS) or [], schema.get("items")
     if not keys:
         yield required(path.child(KEYS), f"must not be empty if {LIST_TYPE} is map")
@@ -69,10 +69,10 @@ def _of_map(schema: Object, path: Path) -> Iterator[FieldError]:
             yield invalid(path.child(KEYS), keys, "must not contain duplicate entries")
         for name in dict.fromkeys(keys):
             if name in properties:
-                yield from _of_key(items, name, path.child("items", "properties").key(name))
+                yield from _validate_map_key(items, name, path.child("items", "properties").key(name))
 
 
-def _of_key(items: Object, name: str, path: Path) -> Iterator[FieldError]:
+def _validate_map_key(items: Object, name: str, path: Path) -> Iterator[FieldError]:
     key, because = items["properties"][name], f"this property is in {KEYS}, so it"
     if key.get("type") in ("array", "object"):
         yield invalid(path.child("type"), "object", f"must be a scalar type if parent array's {LIST_TYPE} is map")

@@ -1,4 +1,4 @@
-"""Facts about claims and their allocations that the scheduler, the controllers and quota share."""
+"""Helpers for claims and their allocations that the scheduler, the controllers and quota share."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ DeviceId = tuple[str, str, str]
 """(driver, pool, device)"""
 
 
-def results(allocation: Object | None) -> Sequence[Object]:
+def allocation_results(allocation: Object | None) -> Sequence[Object]:
     """The devices of an allocation."""
     return ((allocation or {}).get("devices") or {}).get("results") or ()
 
@@ -63,9 +63,9 @@ def quota_usage(spec: Object) -> Counter[str]:
     """The most devices that a claim can get of each DeviceClass, by the resource name in a ResourceQuota."""
     usage: Counter[str] = Counter()
     for request in (spec.get("devices") or {}).get("requests") or ():
-        most: Counter[str] = Counter()
+        request_usage: Counter[str] = Counter()
         for option in request.get("firstAvailable") or [request.get("exactly") or {}]:
             count = MAX_DEVICES if option.get("allocationMode") == "All" else option.get("count") or 0
-            most |= Counter({f"{option.get('deviceClassName')}{PER_CLASS}": count})
-        usage += most
+            request_usage |= Counter({f"{option.get('deviceClassName')}{PER_CLASS}": count})
+        usage += request_usage
     return usage

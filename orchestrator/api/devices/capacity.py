@@ -19,66 +19,70 @@ def capacity_errors(capacity: Object, path: Path, *, shared: bool) -> list[Field
         return []
     if not shared:
         return [forbidden(place, "allowMultipleAllocations must be true")]
-    options, bounds, usual = policy.get("validValues"), policy.get("validRange"), policy.get("default")
+    options, bounds, default = policy.get("validValues"), policy.get("validRange"), policy.get("default")
     if options and bounds is not None:
         return [forbidden(place, _BOTH)]
     if not options and bounds is None:
         return []
     name = "validValues" if options else "validRange"
-    if usual is None:
+    if default is None:
         return [required(place.child("default"), f"required when {name} is defined")]
-    most = str(capacity.get("value") or "0")
+    capacity_value = str(capacity.get("value") or "0")
     return (
-        _of_options(usual, most, options, place.child(name))
+        _validate_valid_values(default, capacity_value, options, place.child(name))
         if options
-        else _of_range(usual, most, bounds, place.child(name))
+        else _validate_valid_range(default, capacity_value, bounds, place.child(name))
     )
 
 
-def _of_options(usual: str, most: str, options: list[str], path: Path) -> list[FieldError]:
+def _validate_valid_values(default: str, capacity_value: str, options: list[str], path: Path) -> list[FieldError]:
     if len(options) > MAX_OPTIONS:
         return [too_many(path, len(options), MAX_OPTIONS)]
-    errors, amounts = [], [Quantity.parse(each) for each in options]
-    for position, (one, following) in enumerate(pairwise(amounts), 1):
-        if one > following:
+    errors, amounts = [], [Quantity.parse(option) for option in options]
+    for position, (previous, following) in enumerate(pairwise(amounts), 1):
+        if previous > following:
             errors.append(invalid(path.index(position), options[position], "values must be sorted in ascending order"))
     for position, amount in enumerate(amounts):
-        if amount > Quantity.parse(most):
-            text = f"option is larger than capacity value: {most}"
+        if amount > Quantity.parse(capacity_value):
+            text = f"option is larger than capacity value: {capacity_value}"
             errors.append(invalid(path.index(position), options[position], text))
-    if Quantity.parse(usual) not in amounts:
-        errors.append(invalid(path, usual, "default value is not valid according to the requestPolicy"))
+    if Quantity.parse(default) not in amounts:
+        errors.append(invalid(path, default, "default value is not valid according to the requestPolicy"))
     return errors
 
 
-def _of_range(usual: str, most: str, bounds: Object, path: Path) -> list[FieldError]:
+def _validate_valid_range(default: str, capacity_value: str, bounds: Object, path: Path) -> list[FieldError]:
     low, high, step = (bounds.get(key) for key in ("min", "max", "step"))
     if low is None:
         return [required(path.child("min"), "required when validRange is defined")]
     errors: list[FieldError] = []
 
-    def ordered(key: str, small: str, great: str, shown: str, text: str) -> None:
-        if Quantity.parse(small) > Quantity.parse(great):
-            errors.append(invalid(path.child(key), shown, text))
+    def require_order(key: str, lower: str, upper: str, reported_value: str, text: str) -> None:
+        if Quantity.parse(lower) > Quantity.parse(upper):
+            errors.append(invalid(path.child(key), reported_value, text))
 
-    ordered("min", low, most, low, f"min is larger than capacity value: {most}")
-    ordered("default", low, usual, usual, f"default is less than min: {low}")
+    require_order("min", low, capacity_value, low, f"min is larger than capacity value: {capacity_value}")
+    require_order("default", low, default, default, f"default is less than min: {low}")
     if high is not None:
-        ordered("max", low, high, low, f"min is larger than max: {high}")
-        ordered("max", high, most, high, f"max is larger than capacity value: {most}")
-        ordered("default", usual, high, usual, f"default is more than max: {high}")
-    return errors + (_of_step(step, low, most, [usual] if high is None else [usual, high], path) if step else [])
+        require_order("max", low, high, low, f"min is larger than max: {high}")
+        require_order("max", high, capacity_value, high, f"max is larger than capacity value: {capacity_value}")
+        require_order("default", default, high, default, f"default is more than max: {high}")
+    return errors + (
+        _validate_range_step(step, low, capacity_value, [default] if high is None else [default, high], path)
+        if step
+        else []
+    )
 
 
-def _of_step(step: str, low: str, most: str, checked: list[str], path: Path) -> list[FieldError]:
+def _validate_range_step(step: str, low: str, capacity_value: str, values: list[str], path: Path) -> list[FieldError]:
     path, size, start = path.child("step"), Quantity.parse(step), Quantity.parse(low)
     if size.nanos <= 0:
         return [invalid(path, step, "must be greater than zero")]
     errors = []
-    if start + size > Quantity.parse(most):
-        errors.append(invalid(path, step, f"one step {start + size} is larger than capacity value: {most}"))
-    for each in checked:
-        if (Quantity.parse(each).nanos - start.nanos) % size.nanos:
+    if start + size > Quantity.parse(capacity_value):
+        errors.append(invalid(path, step, f"one step {start + size} is larger than capacity value: {capacity_value}"))
+    for value in values:
+        if (Quantity.parse(value).nanos - start.nanos) % size.nanos:
             text = f"value is not a multiple of a given step ({step}) from ({low})"
-            errors.append(invalid(path, each, text))
+            errors.append(invalid(path, value, text))
     return errors

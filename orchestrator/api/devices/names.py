@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from orchestrator.apimachinery.field import FieldError, Path, duplicate, invalid, required, too_long, too_many
-from orchestrator.apimachinery.names import NameRule, dns_label, dns_subdomain, identifier
+from orchestrator.apimachinery.names import NameRule, check_c_identifier, check_dns_label, check_dns_subdomain
 
 MAX_DRIVER = 63
 MAX_POOL = 253
@@ -15,51 +15,51 @@ MAX_IDENTIFIER = 32
 Check = Callable[[Any, Path], list[FieldError]]
 
 
-def named(name: str, path: Path, rule: NameRule) -> list[FieldError]:
+def validate_name(name: str, path: Path, rule: NameRule) -> list[FieldError]:
     return [invalid(path, name, text) for text in rule(name)]
 
 
-def device_name(name: str, path: Path) -> list[FieldError]:
+def validate_device_name(name: str, path: Path) -> list[FieldError]:
     """Validates the name of a device, request or counter, which must be a DNS label."""
-    return named(name, path, dns_label)
+    return validate_name(name, path, check_dns_label)
 
 
-def driver_name(name: str, path: Path) -> list[FieldError]:
+def validate_driver_name(name: str, path: Path) -> list[FieldError]:
     if not name:
         return [required(path)]
     errors = [too_long(path, MAX_DRIVER)] if len(name) > MAX_DRIVER else []
-    return errors + [invalid(path, name, text) for text in dns_subdomain(name.lower())]
+    return errors + [invalid(path, name, text) for text in check_dns_subdomain(name.lower())]
 
 
-def pool_name(name: str, path: Path) -> list[FieldError]:
+def validate_pool_name(name: str, path: Path) -> list[FieldError]:
     if not name:
         return [required(path)]
     errors = [too_long(path, MAX_POOL)] if len(name) > MAX_POOL else []
-    return errors + [error for part in name.split("/") for error in named(part, path, dns_subdomain)]
+    return errors + [error for part in name.split("/") for error in validate_name(part, path, check_dns_subdomain)]
 
 
-def qualified_name(name: str, path: Path) -> list[FieldError]:
-    """An attribute or a capacity: an identifier, with or without the domain of its driver."""
-    domain, slash, own = name.rpartition("/")
+def validate_qualified_name(name: str, path: Path) -> list[FieldError]:
+    """Validates the name of an attribute or a capacity: an identifier, with or without the domain of its driver."""
+    domain, slash, short_name = name.rpartition("/")
     errors: list[FieldError] = []
     if slash:
-        errors = driver_name(domain, path) if domain else [invalid(path, "", "the domain must not be empty")]
-        if not own:
+        errors = validate_driver_name(domain, path) if domain else [invalid(path, "", "the domain must not be empty")]
+        if not short_name:
             return [*errors, invalid(path, "", "the name must not be empty")]
-    if len(own) > MAX_IDENTIFIER:
+    if len(short_name) > MAX_IDENTIFIER:
         errors.append(too_long(path, MAX_IDENTIFIER))
-    return errors + named(own, path, identifier)
+    return errors + validate_name(short_name, path, check_c_identifier)
 
 
-def full_name(name: str, path: Path) -> list[FieldError]:
-    errors = qualified_name(name, path)
+def validate_fully_qualified_name(name: str, path: Path) -> list[FieldError]:
+    errors = validate_qualified_name(name, path)
     if "/" not in name:
         text = "a fully qualified name must be a domain and a name separated by a slash"
         errors.append(invalid(path, name, text))
     return errors
 
 
-def listed(items: Sequence[Any] | None, limit: int, path: Path, check: Check) -> list[FieldError]:
+def validate_list(items: Sequence[Any] | None, limit: int, path: Path, check: Check) -> list[FieldError]:
     """The errors that ``check`` finds in the items; a list longer than ``limit`` gets only the error for its length."""
     if not items:
         return []
@@ -68,7 +68,7 @@ def listed(items: Sequence[Any] | None, limit: int, path: Path, check: Check) ->
     return [error for position, item in enumerate(items) for error in check(item, path.index(position))]
 
 
-def repeated(keys: Iterable[str], path: Path) -> list[FieldError]:
+def validate_unique_keys(keys: Iterable[str], path: Path) -> list[FieldError]:
     seen: set[str] = set()
     errors = []
     for position, key in enumerate(keys):

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from orchestrator.api.cel.program import Program
 
 MAX_EXPRESSION = 10 * 1024
-REMEMBERED = 256
+CACHE_SIZE = 256
 GUARD_ADVICE = (
     ". consider using CEL optional chaining (.? followed by orValue()) or guarding the check with has() for optional"
     " fields"
@@ -21,24 +21,24 @@ GUARD_ADVICE = (
 
 
 def selector_errors(selector: Object, path: Path) -> list[FieldError]:
-    chosen = selector.get("cel")
-    if chosen is None:
+    cel = selector.get("cel")
+    if cel is None:
         return [required(path.child("cel"))]
-    place, text = path.child("cel", "expression"), chosen.get("expression") or ""
+    place, text = path.child("cel", "expression"), cel.get("expression") or ""
     if len(text) > MAX_EXPRESSION:
         return [too_long(place, MAX_EXPRESSION)]
-    why = _refusal(text)
-    return [invalid(place, text, why)] if why else []
+    compile_error = _get_compile_error(text)
+    return [invalid(place, text, compile_error)] if compile_error else []
 
 
-def _refusal(text: str) -> str:
+def _get_compile_error(text: str) -> str:
     """Why the expression cannot choose a device; "" if it can."""
-    program = _compiled(text)
+    program = _compile_selector(text)
     return program if isinstance(program, str) else ""
 
 
-@lru_cache(REMEMBERED)
-def _compiled(text: str) -> Program | str:
+@lru_cache(CACHE_SIZE)
+def _compile_selector(text: str) -> Program | str:
     from orchestrator.api.cel.checker import Environment
     from orchestrator.api.cel.errors import CelError
     from orchestrator.api.cel.program import compile_program
@@ -60,22 +60,22 @@ def _compiled(text: str) -> Program | str:
     return f"must evaluate to bool or the unknown type, not {program.type.full_name}"
 
 
-def selects(text: str, device: Object) -> bool | str:
-    """The result of the expression for a ``device_variable``, or the message of its error."""
+def evaluate_selector(text: str, device: Object) -> bool | str:
+    """The result of the expression for a ``build_device_variable``, or the message of its error."""
     from orchestrator.api.cel.values import runtime_type
 
-    program = _compiled(text)
+    program = _compile_selector(text)
     if isinstance(program, str):
         return f"CEL compile error: {program}"
-    value, problem, _ = program.evaluate(device)
-    if problem:
-        return f"CEL runtime error: {problem}{GUARD_ADVICE if 'no such key:' in problem else ''}"
+    value, error, _ = program.evaluate(device)
+    if error:
+        return f"CEL runtime error: {error}{GUARD_ADVICE if 'no such key:' in error else ''}"
     if isinstance(value, bool):
         return value
     return f"CEL runtime error: CEL result of type {runtime_type(value).name} could not be converted to bool"
 
 
-class _Domains(dict[str, Object]):
+class _DomainMap(dict[str, Object]):
     """Attributes or capacities by domain. An unknown domain has none, and is no error."""
 
     def __contains__(self, domain: object) -> bool:
@@ -85,17 +85,19 @@ class _Domains(dict[str, Object]):
         return {}
 
 
-def device_variable(driver: str, device: Object) -> Object:
+def build_device_variable(driver: str, device: Object) -> Object:
     """The value of ``device`` in expressions, for a device of a ResourceSlice."""
-    from orchestrator.api.cel.library.versions import version_of
+    from orchestrator.api.cel.library.versions import parse_semver
 
-    attributes, capacity = _Domains(), _Domains()
+    attributes, capacity = _DomainMap(), _DomainMap()
     for name, attribute in (device.get("attributes") or {}).items():
         domain, _, short = name.rpartition("/")
-        for type, value in attribute.items():
-            attributes.setdefault(domain or driver, {})[short] = version_of(value) if type == "version" else value
-    for name, held in (device.get("capacity") or {}).items():
+        for value_type, value in attribute.items():
+            attributes.setdefault(domain or driver, {})[short] = (
+                parse_semver(value) if value_type == "version" else value
+            )
+    for name, entry in (device.get("capacity") or {}).items():
         domain, _, short = name.rpartition("/")
-        capacity.setdefault(domain or driver, {})[short] = Quantity.parse(held.get("value") or 0)
+        capacity.setdefault(domain or driver, {})[short] = Quantity.parse(entry.get("value") or 0)
     shared = bool(device.get("allowMultipleAllocations"))
     return {"driver": driver, "allowMultipleAllocations": shared, "attributes": attributes, "capacity": capacity}

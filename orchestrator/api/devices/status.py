@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from functools import partial
 
-from orchestrator.api.devices.allocation import MAX_CONSUMERS, MAX_DEVICES, DeviceId, device_id, results
-from orchestrator.api.devices.claims import Names, configuration_errors, reference_errors, request_names
-from orchestrator.api.devices.names import device_name, driver_name, listed, pool_name
+from orchestrator.api.devices.allocation import MAX_CONSUMERS, MAX_DEVICES, DeviceId, allocation_results, device_id
+from orchestrator.api.devices.claims import RequestNames, configuration_errors, reference_errors, request_names
+from orchestrator.api.devices.names import validate_device_name, validate_driver_name, validate_list, validate_pool_name
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
     Path,
     duplicate,
     forbidden,
-    immutable,
     invalid,
     not_supported,
     required,
+    validate_immutable,
 )
 
 MAX_CONFIGURATIONS = 64
@@ -30,48 +30,55 @@ def drop_deallocated(new: Object, old: Object) -> None:
     status = new.get("status") or {}
     if not status.get("devices"):
         return
-    freed = _allocated(old.get("status") or {}) - _allocated(status)
-    kept = [device for device in status["devices"] if _share_id(device) not in freed]
+    freed = _collect_allocated_shares(old.get("status") or {}) - _collect_allocated_shares(status)
+    remaining = [device for device in status["devices"] if _get_share_id(device) not in freed]
     others = {field: value for field, value in status.items() if field != "devices"}
-    new["status"] = status | {"devices": kept} if kept else others
+    new["status"] = status | {"devices": remaining} if remaining else others
 
 
-def _allocated(status: Object) -> set[tuple[DeviceId, str | None]]:
-    return {_share_id(each) for each in results(status.get("allocation"))}
+def _collect_allocated_shares(status: Object) -> set[tuple[DeviceId, str | None]]:
+    return {_get_share_id(device) for device in allocation_results(status.get("allocation"))}
 
 
-def _share_id(device: Object) -> tuple[DeviceId, str | None]:
+def _get_share_id(device: Object) -> tuple[DeviceId, str | None]:
     return device_id(device), device.get("shareID")
 
 
 def status_errors(new: Object, old: Object) -> list[FieldError]:
     status, before = new.get("status") or {}, old.get("status") or {}
-    errors = _consumer_errors(status, before, deleting=bool(new["metadata"].get("deletionTimestamp")))
+    errors = _validate_consumers(status, before, deleting=bool(new["metadata"].get("deletionTimestamp")))
     allocation = status.get("allocation")
-    allocated = _allocated(status)
+    allocated = _collect_allocated_shares(status)
     for index, device in enumerate(status.get("devices") or ()):
-        if _share_id(device) not in allocated:
+        if _get_share_id(device) not in allocated:
             text = "must be an allocated device in the claim"
             errors.append(invalid(_STATUS.child("devices").index(index), "/".join(device_id(device)), text))
     if allocation is None:
         return errors
     if before.get("allocation") is not None:
-        return errors + immutable("status.allocation", allocation, before["allocation"])
+        return errors + validate_immutable("status.allocation", allocation, before["allocation"])
     names, path = request_names(old.get("spec") or {}), _STATUS.child("allocation", "devices")
-    errors += listed(list(results(allocation)), MAX_DEVICES, path.child("results"), partial(_result_errors, names))
+    errors += validate_list(
+        list(allocation_results(allocation)),
+        MAX_DEVICES,
+        path.child("results"),
+        partial(_validate_allocation_result, names),
+    )
     configurations = (allocation.get("devices") or {}).get("config") or []
-    return errors + listed(configurations, MAX_CONFIGURATIONS, path.child("config"), partial(_config_errors, names))
+    return errors + validate_list(
+        configurations, MAX_CONFIGURATIONS, path.child("config"), partial(_validate_allocation_config, names)
+    )
 
 
-def _config_errors(names: Names, config: Object, path: Path) -> list[FieldError]:
+def _validate_allocation_config(names: RequestNames, config: Object, path: Path) -> list[FieldError]:
     source, place = config.get("source"), path.child("source")
     errors = [] if source in _SOURCES else [not_supported(place, source, _SOURCES) if source else required(place)]
     return errors + configuration_errors(names, config, path)
 
 
-def _consumer_errors(status: Object, before: Object, *, deleting: bool) -> list[FieldError]:
+def _validate_consumers(status: Object, before: Object, *, deleting: bool) -> list[FieldError]:
     consumers, path = status.get("reservedFor") or [], _STATUS.child("reservedFor")
-    errors = listed(consumers, MAX_CONSUMERS, path, _missing_fields)
+    errors = validate_list(consumers, MAX_CONSUMERS, path, _validate_consumer_fields)
     seen = set()
     for index, consumer in enumerate(consumers):
         if consumer.get("uid") in seen:
@@ -85,15 +92,15 @@ def _consumer_errors(status: Object, before: Object, *, deleting: bool) -> list[
     return errors
 
 
-def _missing_fields(consumer: Object, path: Path) -> list[FieldError]:
+def _validate_consumer_fields(consumer: Object, path: Path) -> list[FieldError]:
     return [required(path.child(field)) for field in ("resource", "name", "uid") if not consumer.get(field)]
 
 
-def _result_errors(names: Names, result: Object, path: Path) -> list[FieldError]:
+def _validate_allocation_result(names: RequestNames, result: Object, path: Path) -> list[FieldError]:
     driver, pool, device = device_id(result)
     return [
         *reference_errors(names, result.get("request") or "", path.child("request")),
-        *driver_name(driver, path.child("driver")),
-        *pool_name(pool, path.child("pool")),
-        *device_name(device, path.child("device")),
+        *validate_driver_name(driver, path.child("driver")),
+        *validate_pool_name(pool, path.child("pool")),
+        *validate_device_name(device, path.child("device")),
     ]

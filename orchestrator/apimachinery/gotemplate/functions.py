@@ -10,110 +10,118 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from orchestrator.apimachinery.gotemplate.errors import TemplateError
-from orchestrator.apimachinery.gotemplate.values import equal, formatted, index, length, ordered, text, truth
+from orchestrator.apimachinery.gotemplate.values import (
+    equals_any,
+    format_value,
+    get_length,
+    index_value,
+    is_truthy,
+    make_comparison,
+    sprintf,
+)
 
 Functions = Mapping[str, Callable[..., Any]]
 
 
-def quoted(value: Any) -> str:
+def quote_value(value: Any) -> str:
     """The text of a value in double quotes."""
-    return json.dumps(text(value), ensure_ascii=False)
+    return json.dumps(format_value(value), ensure_ascii=False)
 
 
-def _slice(value: Any, *bounds: int) -> Any:
+def _slice_value(value: Any, *bounds: int) -> Any:
     if not isinstance(value, list | str):
-        raise TemplateError(f"slice of {text(value)}")
+        raise TemplateError(f"slice of {format_value(value)}")
     return value[slice(*(bounds if len(bounds) > 1 else (*bounds, None)))]
 
 
-def _number(value: Any) -> int:
+def _to_integer(value: Any) -> int:
     try:
         return int(value or 0)
     except (TypeError, ValueError):
         return 0
 
 
-def _divided(divide: Callable[[int, int], int]) -> Callable[[Any, Any], int]:
-    def divided(first: Any, second: Any) -> int:
+def _make_division_function(divide: Callable[[int, int], int]) -> Callable[[Any, Any], int]:
+    def checked_divide(first: Any, second: Any) -> int:
         """Integer division that rounds towards zero, as in Go."""
-        one, other = _number(first), _number(second)
-        if not other:
+        dividend, divisor = _to_integer(first), _to_integer(second)
+        if not divisor:
             raise TemplateError("integer divide by zero")
-        return divide(one, other)
+        return divide(dividend, divisor)
 
-    return divided
-
-
-def _quotient(one: int, other: int) -> int:
-    made = abs(one) // abs(other)
-    return made if (one < 0) is (other < 0) else -made
+    return checked_divide
 
 
-def _pairs(*values: Any) -> dict[str, Any]:
-    return {text(key): value for key, value in zip(values[::2], (*values[1::2], ""), strict=False)}
+def _divide_toward_zero(dividend: int, divisor: int) -> int:
+    magnitude = abs(dividend) // abs(divisor)
+    return magnitude if (dividend < 0) is (divisor < 0) else -magnitude
 
 
-def _plain(values: tuple[Any, ...]) -> str:
-    return " ".join(map(text, values))
+def _build_dict(*values: Any) -> dict[str, Any]:
+    return {format_value(key): value for key, value in zip(values[::2], (*values[1::2], ""), strict=False)}
+
+
+def _join_with_spaces(values: tuple[Any, ...]) -> str:
+    return " ".join(map(format_value, values))
 
 
 BUILT_IN: Functions = {
-    "eq": equal,
-    "ne": lambda first, second: not equal(first, second),
-    "lt": ordered(operator.lt),
-    "le": ordered(operator.le),
-    "gt": ordered(operator.gt),
-    "ge": ordered(operator.ge),
-    "index": index,
-    "len": length,
-    "not": lambda value: not truth(value),
-    "print": lambda *values: "".join(map(text, values)),
-    "printf": formatted,
-    "println": lambda *values: f"{_plain(values)}\n",
-    "slice": _slice,
+    "eq": equals_any,
+    "ne": lambda first, second: not equals_any(first, second),
+    "lt": make_comparison(operator.lt),
+    "le": make_comparison(operator.le),
+    "gt": make_comparison(operator.gt),
+    "ge": make_comparison(operator.ge),
+    "index": index_value,
+    "len": get_length,
+    "not": lambda value: not is_truthy(value),
+    "print": lambda *values: "".join(map(format_value, values)),
+    "printf": sprintf,
+    "println": lambda *values: f"{_join_with_spaces(values)}\n",
+    "slice": _slice_value,
 }
 SPRIG: Functions = {
-    "add": lambda *values: sum(map(_number, values)),
-    "add1": lambda value: _number(value) + 1,
+    "add": lambda *values: sum(map(_to_integer, values)),
+    "add1": lambda value: _to_integer(value) + 1,
     "b64dec": lambda value: base64.b64decode(value).decode(),
     "b64enc": lambda value: base64.b64encode(value.encode()).decode(),
-    "coalesce": lambda *values: next(filter(truth, values), None),
+    "coalesce": lambda *values: next(filter(is_truthy, values), None),
     "contains": lambda part, value: part in value,
-    "default": lambda standard, value=None: value if truth(value) else standard,
-    "dict": _pairs,
-    "div": _divided(_quotient),
-    "empty": lambda value: not truth(value),
+    "default": lambda standard, value=None: value if is_truthy(value) else standard,
+    "dict": _build_dict,
+    "div": _make_division_function(_divide_toward_zero),
+    "empty": lambda value: not is_truthy(value),
     "first": lambda values: values[0] if values else None,
     "get": lambda values, key: values.get(key, ""),
     "hasKey": lambda values, key: key in values,
     "hasPrefix": lambda part, value: value.startswith(part),
     "hasSuffix": lambda part, value: value.endswith(part),
     "indent": lambda count, value: "\n".join(" " * count + line for line in value.split("\n")),
-    "int": _number,
-    "int64": _number,
-    "join": lambda separator, values: separator.join(map(text, values)),
-    "keys": lambda *values: [key for one in values for key in one],
+    "int": _to_integer,
+    "int64": _to_integer,
+    "join": lambda separator, values: separator.join(map(format_value, values)),
+    "keys": lambda *values: [key for operand in values for key in operand],
     "last": lambda values: values[-1] if values else None,
     "list": lambda *values: list(values),
-    "lower": lambda value: text(value).lower(),
-    "max": lambda *values: max(map(_number, values)),
-    "min": lambda *values: min(map(_number, values)),
-    "mod": _divided(lambda one, other: one - other * _quotient(one, other)),
-    "mul": lambda *values: math.prod(map(_number, values)),
+    "lower": lambda value: format_value(value).lower(),
+    "max": lambda *values: max(map(_to_integer, values)),
+    "min": lambda *values: min(map(_to_integer, values)),
+    "mod": _make_division_function(lambda operand, other: operand - other * _divide_toward_zero(operand, other)),
+    "mul": lambda *values: math.prod(map(_to_integer, values)),
     "nindent": lambda count, value: "\n" + "\n".join(" " * count + line for line in value.split("\n")),
-    "quote": lambda *values: " ".join(quoted(value) for value in values if value is not None),
+    "quote": lambda *values: " ".join(quote_value(value) for value in values if value is not None),
     "replace": lambda old, new, value: value.replace(old, new),
     "splitList": lambda separator, value: value.split(separator),
-    "squote": lambda *values: " ".join(f"'{text(value)}'" for value in values if value is not None),
-    "sub": lambda first, second: _number(first) - _number(second),
-    "ternary": lambda first, second, condition: first if truth(condition) else second,
+    "squote": lambda *values: " ".join(f"'{format_value(value)}'" for value in values if value is not None),
+    "sub": lambda first, second: _to_integer(first) - _to_integer(second),
+    "ternary": lambda first, second, condition: first if is_truthy(condition) else second,
     "title": lambda value: value.title(),
     "toJson": lambda value: json.dumps(value, separators=(",", ":"), sort_keys=True),
-    "toString": text,
+    "toString": format_value,
     "trim": lambda value: value.strip(),
     "trimPrefix": lambda part, value: value.removeprefix(part),
     "trimSuffix": lambda part, value: value.removesuffix(part),
     "trunc": lambda count, value: value[:count] if count >= 0 else value[count:],
     "until": lambda count: list(range(count)),
-    "upper": lambda value: text(value).upper(),
+    "upper": lambda value: format_value(value).upper(),
 }

@@ -10,9 +10,9 @@ from typing import Any
 
 from orchestrator.apimachinery.gotemplate.errors import TemplateError
 from orchestrator.apimachinery.gotemplate.functions import Functions
-from orchestrator.apimachinery.gotemplate.tokens import Piece, Token, pieces
-from orchestrator.apimachinery.gotemplate.values import field as entry
-from orchestrator.apimachinery.gotemplate.values import text, truth
+from orchestrator.apimachinery.gotemplate.tokens import Segment, Token, split_segments
+from orchestrator.apimachinery.gotemplate.values import format_value, is_truthy
+from orchestrator.apimachinery.gotemplate.values import get_field as entry
 
 MAX_DEPTH = 100
 """Maximum depth of template calls, and of nested blocks and parentheses."""
@@ -30,10 +30,10 @@ class Scope:
         self.depth = depth
         self.variables: dict[str, Any] = {}
 
-    def inner(self, dot: Any) -> Scope:
+    def create_child(self, dot: Any) -> Scope:
         return Scope(dot, self.out, self, self.depth)
 
-    def owner(self, name: str) -> Scope:
+    def find_defining_scope(self, name: str) -> Scope:
         scope: Scope | None = self
         while scope is not None:
             if name in scope.variables:
@@ -42,8 +42,8 @@ class Scope:
         raise TemplateError(f"undefined variable {name}")
 
 
-Value = Callable[[Scope], Any]
-Run = Callable[[Scope], None]
+Evaluator = Callable[[Scope], Any]
+Renderer = Callable[[Scope], None]
 
 
 class Break(Exception):
@@ -55,133 +55,136 @@ class Continue(Exception):
 
 
 @dataclass(slots=True)
-class Action:
+class ActionTokens:
     """The tokens of one ``{{ ... }}`` action, which the parser consumes in order."""
 
     tokens: tuple[Token, ...]
-    at: int = 0
+    position: int = 0
 
     def peek(self) -> Token | None:
-        return self.tokens[self.at] if self.at < len(self.tokens) else None
+        return self.tokens[self.position] if self.position < len(self.tokens) else None
 
     def take(self) -> Token:
-        found = self.peek()
-        if found is None:
+        token = self.peek()
+        if token is None:
             raise TemplateError(f"unexpected end of {self}")
-        self.at += 1
-        return found
+        self.position += 1
+        return token
 
-    def takes(self, *texts: str) -> bool:
+    def take_if(self, *texts: str) -> bool:
         """Consume the next tokens if they equal ``texts``. Returns whether they did."""
-        coming = self.tokens[self.at : self.at + len(texts)]
+        coming = self.tokens[self.position : self.position + len(texts)]
         if [token.text for token in coming if token.kind in ("mark", "word")] != list(texts):
             return False
-        self.at += len(texts)
+        self.position += len(texts)
         return True
 
     def __str__(self) -> str:
-        words = "".join(("" if token.joined else " ") + token.text for token in self.tokens)
-        return f"{{{{{words} }}}}"
+        source = "".join(("" if token.joined else " ") + token.text for token in self.tokens)
+        return f"{{{{{source} }}}}"
 
 
 @dataclass(slots=True)
-class Parser:
+class TemplateParser:
     """Parses one text, and collects the named templates that it defines in ``templates``."""
 
-    source: Iterator[Piece]
+    source: Iterator[Segment]
     functions: Functions
-    templates: dict[str, Run] = field(default_factory=dict)
+    templates: dict[str, Renderer] = field(default_factory=dict)
     depth: int = 0
 
-    def block(self, ends: tuple[str, ...]) -> tuple[Run, Action]:
+    def parse_block(self, ends: tuple[str, ...]) -> tuple[Renderer, ActionTokens]:
         """Parses up to an action named in ``ends`` ("": the end of the text). Returns the block and that action."""
         self.depth += 1
         if self.depth > MAX_DEPTH:
             raise TemplateError(f"more than {MAX_DEPTH} nested blocks")
-        parts: list[Run] = []
-        for piece in self.source:
-            if piece.tokens is None:
-                if piece.text:
-                    parts.append(_writes(piece.text))
+        parts: list[Renderer] = []
+        for segment in self.source:
+            if segment.tokens is None:
+                if segment.text:
+                    parts.append(_compile_literal_text(segment.text))
                 continue
-            action = Action(piece.tokens)
+            action = ActionTokens(segment.tokens)
             first = action.peek()
             if first is not None and first.kind == "word" and first.text in ends:
                 action.take()
                 self.depth -= 1
-                return _all(parts), action
-            parts.append(self.action(action))
+                return _compile_sequence(parts), action
+            parts.append(self.parse_action(action))
         if "" not in ends:
             raise TemplateError("unexpected end of the template: an {{ end }} is missing")
-        return _all(parts), Action(())
+        return _compile_sequence(parts), ActionTokens(())
 
-    def action(self, action: Action) -> Run:
+    def parse_action(self, action: ActionTokens) -> Renderer:
         first = action.peek()
         keyword = first.text if first is not None and first.kind == "word" else ""
         match keyword:
             case "if" | "with":
                 action.take()
-                return self.condition(action, keyword)
+                return self.parse_conditional(action, keyword)
             case "range":
                 action.take()
-                return self.loop(action)
+                return self.parse_range(action)
             case "break" | "continue":
-                return _leaves(Break if keyword == "break" else Continue)
+                return _compile_loop_exit(Break if keyword == "break" else Continue)
             case "define" | "block":
-                return self.definition(action)
+                return self.parse_definition(action)
             case "template":
                 action.take()
-                return self.call(self.name(action), self.rest(action) if action.peek() else lambda scope: None)
+                return self.compile_template_call(
+                    self.parse_template_name(action),
+                    self.parse_final_pipeline(action) if action.peek() else lambda scope: None,
+                )
             case "end" | "else":
                 raise TemplateError(f"unexpected {action}")
-        variable = self.declared(action)
-        value = self.rest(action)
+        variable = self.parse_assignment(action)
+        value = self.parse_final_pipeline(action)
         if variable:
             return variable(value)
-        return lambda scope: scope.out.append(text(value(scope)))
+        return lambda scope: scope.out.append(format_value(value(scope)))
 
     # Actions
 
-    def condition(self, action: Action, keyword: str) -> Run:
+    def parse_conditional(self, action: ActionTokens, keyword: str) -> Renderer:
         """Parses an ``if`` or ``with`` block. ``with`` also sets the dot to the tested value."""
-        variable = self.declared(action)
-        value = self.rest(action)
-        then, end = self.block(("else", "end"))
-        otherwise = self.otherwise(end)
+        variable = self.parse_assignment(action)
+        value = self.parse_final_pipeline(action)
+        then, end = self.parse_block(("else", "end"))
+        otherwise = self.parse_else_branch(end)
 
         def run(scope: Scope) -> None:
-            inner = scope.inner(scope.dot)
-            found = value(inner)
+            inner = scope.create_child(scope.dot)
+            tested_value = value(inner)
             if variable:
-                variable(lambda _: found)(inner)
-            if truth(found):
-                inner.dot = found if keyword == "with" else scope.dot
+                variable(lambda _: tested_value)(inner)
+            if is_truthy(tested_value):
+                inner.dot = tested_value if keyword == "with" else scope.dot
                 then(inner)
             else:
                 otherwise(inner)
 
         return run
 
-    def otherwise(self, end: Action) -> Run:
+    def parse_else_branch(self, end: ActionTokens) -> Renderer:
         """Parses the ``else``, ``else if`` or ``else with`` branch. After ``end`` the branch is empty."""
         if end.tokens[0].text == "end":
-            return _all([])
+            return _compile_sequence([])
         follows = end.peek()
         if follows is not None:
             end.take()
-            return self.condition(end, follows.text)
-        return self.block(("end",))[0]
+            return self.parse_conditional(end, follows.text)
+        return self.parse_block(("end",))[0]
 
-    def loop(self, action: Action) -> Run:
-        names = self.loop_variables(action)
-        value = self.rest(action)
-        body, end = self.block(("else", "end"))
-        otherwise = self.otherwise(end)
+    def parse_range(self, action: ActionTokens) -> Renderer:
+        names = self.parse_range_variables(action)
+        value = self.parse_final_pipeline(action)
+        body, end = self.parse_block(("else", "end"))
+        otherwise = self.parse_else_branch(end)
 
         def run(scope: Scope) -> None:
-            found = _items(value(scope))
-            for key, item in found:
-                inner = scope.inner(item)
+            entries = _list_range_entries(value(scope))
+            for key, item in entries:
+                inner = scope.create_child(item)
                 inner.variables = dict(zip(names, (key, item) if len(names) == 2 else (item,), strict=False))
                 try:
                     body(inner)
@@ -189,31 +192,31 @@ class Parser:
                     continue
                 except Break:
                     break
-            if not found:
-                otherwise(scope.inner(scope.dot))
+            if not entries:
+                otherwise(scope.create_child(scope.dot))
 
         return run
 
-    def loop_variables(self, action: Action) -> list[str]:
+    def parse_range_variables(self, action: ActionTokens) -> list[str]:
         """Parses the variables of a range: ``$value :=`` or ``$key, $value :=``."""
         names: list[str] = []
-        begin = action.at
-        while (found := action.peek()) is not None and found.kind == "variable":
+        begin = action.position
+        while (token := action.peek()) is not None and token.kind == "variable":
             names.append(action.take().text)
-            if action.takes(":="):
+            if action.take_if(":="):
                 return names
-            if not action.takes(","):
+            if not action.take_if(","):
                 break
-        action.at = begin
+        action.position = begin
         return []
 
-    def definition(self, action: Action) -> Run:
-        keyword, name = action.take().text, self.name(action)
-        value = self.rest(action) if keyword == "block" else None
-        self.templates[name] = self.block(("end",))[0]
-        return self.call(name, value) if value else _all([])
+    def parse_definition(self, action: ActionTokens) -> Renderer:
+        keyword, name = action.take().text, self.parse_template_name(action)
+        value = self.parse_final_pipeline(action) if keyword == "block" else None
+        self.templates[name] = self.parse_block(("end",))[0]
+        return self.compile_template_call(name, value) if value else _compile_sequence([])
 
-    def call(self, name: str, value: Value) -> Run:
+    def compile_template_call(self, name: str, value: Evaluator) -> Renderer:
         def run(scope: Scope) -> None:
             if name not in self.templates:
                 raise TemplateError(f"template {name!r} not defined")
@@ -226,59 +229,59 @@ class Parser:
 
         return run
 
-    def name(self, action: Action) -> str:
-        found = action.take()
-        if found.kind != "string":
+    def parse_template_name(self, action: ActionTokens) -> str:
+        token = action.take()
+        if token.kind != "string":
             raise TemplateError(f"expected a name in quotes in {action}")
-        return _string(found.text)
+        return _parse_string_literal(token.text)
 
-    def declared(self, action: Action) -> Callable[[Value], Run] | None:
+    def parse_assignment(self, action: ActionTokens) -> Callable[[Evaluator], Renderer] | None:
         """Parses ``$name :=`` or ``$name =`` at the start of an action."""
         first = action.peek()
         if first is None or first.kind != "variable":
             return None
-        name, begin = first.text, action.at
+        name, begin = first.text, action.position
         action.take()
-        if action.takes(":="):
+        if action.take_if(":="):
             return lambda value: lambda scope: scope.variables.__setitem__(name, value(scope))
-        if action.takes("="):
-            return lambda value: lambda scope: scope.owner(name).variables.__setitem__(name, value(scope))
-        action.at = begin
+        if action.take_if("="):
+            return lambda value: lambda scope: scope.find_defining_scope(name).variables.__setitem__(name, value(scope))
+        action.position = begin
         return None
 
     # Pipelines
 
-    def rest(self, action: Action) -> Value:
+    def parse_final_pipeline(self, action: ActionTokens) -> Evaluator:
         """Parses the pipeline up to the end of the action."""
-        found = self.pipeline(action)
+        pipeline = self.parse_pipeline(action)
         if action.peek() is not None:
             raise TemplateError(f"unexpected {action.take().text!r} in {action}")
-        return found
+        return pipeline
 
-    def pipeline(self, action: Action) -> Value:
-        found = self.command(action, None)
-        while action.takes("|"):
-            found = self.command(action, found)
-        return found
+    def parse_pipeline(self, action: ActionTokens) -> Evaluator:
+        evaluator = self.parse_command(action, None)
+        while action.take_if("|"):
+            evaluator = self.parse_command(action, evaluator)
+        return evaluator
 
-    def command(self, action: Action, last: Value | None) -> Value:
+    def parse_command(self, action: ActionTokens, last: Evaluator | None) -> Evaluator:
         """Parses an operand or a function call. ``last``, the value piped in, becomes the call's last argument."""
         first = action.peek()
         if first is None or first.kind != "word" or first.text in CONSTANTS:
-            value = self.operand(action)
+            value = self.parse_operand(action)
             follows = action.peek()
             if last is not None or (follows is not None and follows.text not in ("|", ")")):
                 raise TemplateError(f"can't give an argument to a value in {action}")
             return value
         name = action.take().text
         arguments = []
-        while (found := action.peek()) is not None and found.text not in ("|", ")"):
-            arguments.append(self.operand(action))
-        return self.function(name, [*arguments, last] if last else arguments)
+        while (token := action.peek()) is not None and token.text not in ("|", ")"):
+            arguments.append(self.parse_operand(action))
+        return self.compile_function_call(name, [*arguments, last] if last else arguments)
 
-    def function(self, name: str, arguments: list[Value]) -> Value:
+    def compile_function_call(self, name: str, arguments: list[Evaluator]) -> Evaluator:
         if name in ("and", "or"):
-            return _first(arguments, wanted=name == "or")
+            return _compile_short_circuit(arguments, stop_on=name == "or")
         function = self.functions.get(name)
         if function is None:
             raise TemplateError(f"function {name!r} not defined")
@@ -292,53 +295,53 @@ class Parser:
 
         return call
 
-    def operand(self, action: Action) -> Value:
+    def parse_operand(self, action: ActionTokens) -> Evaluator:
         token = action.take()
         if token.text == "(" and token.kind == "mark":
             self.depth += 1
             if self.depth > MAX_DEPTH:
                 raise TemplateError(f"more than {MAX_DEPTH} nested parentheses")
-            found = self.pipeline(action)
+            evaluator = self.parse_pipeline(action)
             self.depth -= 1
-            if not action.takes(")"):
+            if not action.take_if(")"):
                 raise TemplateError(f"unclosed parenthesis in {action}")
         else:
-            found = self.simple(token, action)
+            evaluator = self.compile_simple_operand(token, action)
         while (coming := action.peek()) is not None and coming.kind == "field" and coming.joined:
-            found = _entry(found, action.take().text[1:])
-        return found
+            evaluator = _compile_field_access(evaluator, action.take().text[1:])
+        return evaluator
 
-    def simple(self, token: Token, action: Action) -> Value:
+    def compile_simple_operand(self, token: Token, action: ActionTokens) -> Evaluator:
         match token.kind:
             case "string":
-                return _constant(_string(token.text))
+                return _compile_constant(_parse_string_literal(token.text))
             case "char":
-                return _constant(ord(ast.literal_eval(token.text)))
+                return _compile_constant(ord(ast.literal_eval(token.text)))
             case "number":
-                return _constant(_number(token.text))
+                return _compile_constant(_parse_number(token.text))
             case "variable":
                 name = token.text
-                return lambda scope: scope.owner(name).variables[name]
+                return lambda scope: scope.find_defining_scope(name).variables[name]
             case "field":
-                return _entry(lambda scope: scope.dot, token.text[1:])
+                return _compile_field_access(lambda scope: scope.dot, token.text[1:])
             case "mark" if token.text == ".":
                 return lambda scope: scope.dot
             case "word" if token.text in CONSTANTS:
-                return _constant(CONSTANTS[token.text])
+                return _compile_constant(CONSTANTS[token.text])
             case "word":
-                return self.function(token.text, [])
+                return self.compile_function_call(token.text, [])
         raise TemplateError(f"unexpected {token.text!r} in {action}")
 
 
 CONSTANTS = {"true": True, "false": False, "nil": None}
 
 
-def parse(source: str, functions: Functions) -> Run:
-    """Raises ``TemplateError``."""
-    return Parser(pieces(source), functions).block(("",))[0]
+def compile_template(source: str, functions: Functions) -> Renderer:
+    """Compiles the text of a template to a function that renders it. Raises ``TemplateError``."""
+    return TemplateParser(split_segments(source), functions).parse_block(("",))[0]
 
 
-def _all(parts: list[Run]) -> Run:
+def _compile_sequence(parts: list[Renderer]) -> Renderer:
     def run(scope: Scope) -> None:
         for part in parts:
             part(scope)
@@ -346,41 +349,41 @@ def _all(parts: list[Run]) -> Run:
     return run
 
 
-def _writes(words: str) -> Run:
-    return lambda scope: scope.out.append(words)
+def _compile_literal_text(literal: str) -> Renderer:
+    return lambda scope: scope.out.append(literal)
 
 
-def _leaves(how: type[Exception]) -> Run:
+def _compile_loop_exit(exception_type: type[Exception]) -> Renderer:
     def run(scope: Scope) -> None:
-        raise how
+        raise exception_type
 
     return run
 
 
-def _constant(value: Any) -> Value:
+def _compile_constant(value: Any) -> Evaluator:
     return lambda scope: value
 
 
-def _entry(of: Value, name: str) -> Value:
-    return lambda scope: entry(of(scope), name)
+def _compile_field_access(base: Evaluator, name: str) -> Evaluator:
+    return lambda scope: entry(base(scope), name)
 
 
-def _first(arguments: list[Value], *, wanted: bool) -> Value:
+def _compile_short_circuit(arguments: list[Evaluator], *, stop_on: bool) -> Evaluator:
     """Implements ``or`` (the first true argument) and ``and`` (the first false one). Both fall back to the last
     argument."""
 
     def run(scope: Scope) -> Any:
-        found = None
+        result = None
         for argument in arguments:
-            found = argument(scope)
-            if truth(found) is wanted:
+            result = argument(scope)
+            if is_truthy(result) is stop_on:
                 break
-        return found
+        return result
 
     return run
 
 
-def _items(value: Any) -> list[tuple[Any, Any]]:
+def _list_range_entries(value: Any) -> list[tuple[Any, Any]]:
     match value:
         case None:
             return []
@@ -390,20 +393,20 @@ def _items(value: Any) -> list[tuple[Any, Any]]:
             return list(enumerate(value))
         case int() if not isinstance(value, bool):
             return [(number, number) for number in range(value)]
-    raise TemplateError(f"range can't iterate over {text(value)}")
+    raise TemplateError(f"range can't iterate over {format_value(value)}")
 
 
-def _string(quoted: str) -> str:
+def _parse_string_literal(quoted: str) -> str:
     if quoted[0] == "`":
         return quoted[1:-1]
     try:
-        found: str = json.loads(quoted)
+        value: str = json.loads(quoted)
     except ValueError:  # Go has more escapes than JSON
-        found = ast.literal_eval(quoted)
-    return found
+        value = ast.literal_eval(quoted)
+    return value
 
 
-def _number(word: str) -> int | float:
+def _parse_number(word: str) -> int | float:
     try:
         return int(word, 0)
     except ValueError:

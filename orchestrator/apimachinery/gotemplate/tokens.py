@@ -31,36 +31,36 @@ class Token(NamedTuple):
     joined: bool
 
 
-class Piece(NamedTuple):
-    """A piece of a template: literal text, or the tokens of one ``{{ ... }}`` action."""
+class Segment(NamedTuple):
+    """A segment of a template: literal text, or the tokens of one ``{{ ... }}`` action."""
 
     text: str
     tokens: tuple[Token, ...] | None = None
 
 
-def pieces(text: str) -> Iterator[Piece]:
-    """Raises ``TemplateError``."""
-    at, trims = 0, False
-    while (begin := text.find("{{", at)) >= 0:
-        found = ACTION.match(text, begin)
-        if found is None:
+def split_segments(text: str) -> Iterator[Segment]:
+    """Splits a template into literal texts and actions. Raises ``TemplateError``."""
+    offset, trims = 0, False
+    while (begin := text.find("{{", offset)) >= 0:
+        match = ACTION.match(text, begin)
+        if match is None:
             raise TemplateError(f"unclosed action: {text[begin : begin + 40]!r}")
-        before = text[at:begin]
+        before = text[offset:begin]
         before = before.lstrip() if trims else before
-        yield Piece(before.rstrip() if found[1] else before)
-        if not found[2].startswith("/*"):
-            yield Piece("", tuple(tokens(found[2])))
-        at, trims = found.end(), bool(found[3])
-    yield Piece(text[at:].lstrip() if trims else text[at:])
+        yield Segment(before.rstrip() if match[1] else before)
+        if not match[2].startswith("/*"):
+            yield Segment("", tuple(tokenize_action(match[2])))
+        offset, trims = match.end(), bool(match[3])
+    yield Segment(text[offset:].lstrip() if trims else text[offset:])
 
 
-def tokens(text: str) -> Iterator[Token]:
-    at, joined = 0, False
-    while at < len(text):
-        found = TOKEN.match(text, at)
-        if found is None:
-            raise TemplateError(f"unexpected {text[at]!r} in {{{{{text}}}}}")
-        if found.lastgroup != "space":
-            yield Token(str(found.lastgroup), found[0], joined)
-        joined = found.lastgroup != "space"
-        at = found.end()
+def tokenize_action(text: str) -> Iterator[Token]:
+    offset, joined = 0, False
+    while offset < len(text):
+        match = TOKEN.match(text, offset)
+        if match is None:
+            raise TemplateError(f"unexpected {text[offset]!r} in {{{{{text}}}}}")
+        if match.lastgroup != "space":
+            yield Token(str(match.lastgroup), match[0], joined)
+        joined = match.lastgroup != "space"
+        offset = match.end()

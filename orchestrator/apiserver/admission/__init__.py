@@ -1,8 +1,9 @@
 """Admission: what changes or refuses an object between its author and the store.
 
 ``plugins`` lists the built-in plugins in Kubernetes' order and says what a plugin is. To add one, write a function of a
-``Write`` in a file of its own and give it a row in ``plugins.built_in``, its name in ``config.ADMISSION_ORDER``, and a
-test in ``tests/apiserver/admission``. A plugin of a program that embeds the server is an argument of ``ApiServer``.
+``Write`` in a file of its own and give it a row in ``plugins.build_builtin_plugins``, its name in
+``config.ADMISSION_ORDER``, and a test in ``tests/apiserver/admission``. A plugin of a program that embeds the server is
+an argument of ``ApiServer``.
 
 ``policies`` evaluates the expressions of MutatingAdmissionPolicies and ValidatingAdmissionPolicies. ``webhooks`` calls
 the programs that MutatingWebhookConfigurations and ValidatingWebhookConfigurations name. Both select requests by

@@ -7,14 +7,20 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.apiserver.admission.pod_security.policy import MODES, PREFIX, Policy, Settings, policy_of
-from orchestrator.apiserver.documents import check, read
+from orchestrator.apiserver.admission.pod_security.policy import (
+    MODES,
+    PREFIX,
+    PodSecuritySettings,
+    SecurityPolicy,
+    policy_of,
+)
+from orchestrator.apiserver.documents import raise_config_errors, read_config_file
 
 API_VERSION = "apiserver.config.k8s.io/v1"
 POD_SECURITY = "pod-security.admission.config.k8s.io/v1"
 
 
-class Plugin(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class PluginConfiguration(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One plugin's settings: inline in ``configuration``, or in a separate file at ``path``."""
 
     name: str
@@ -23,7 +29,7 @@ class Plugin(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class AdmissionConfiguration(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    plugins: tuple[Plugin, ...] = ()
+    plugins: tuple[PluginConfiguration, ...] = ()
 
 
 class Exemptions(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
@@ -40,33 +46,40 @@ class PodSecurityConfiguration(msgspec.Struct, frozen=True, forbid_unknown_field
     exemptions: Exemptions = Exemptions()
 
 
-def load_pod_security(path: Path) -> Settings:
+def load_pod_security(path: Path) -> PodSecuritySettings:
     """The settings of PodSecurity. Raises ValueError, whose message names the file and the field."""
-    found = read(path, AdmissionConfiguration, API_VERSION, "AdmissionConfiguration")
-    check(path, [f"plugins: {one.name} has no settings" for one in found.plugins if one.name != "PodSecurity"])
-    if not found.plugins:
-        return Settings()
-    plugin = found.plugins[0]
+    configuration = read_config_file(path, AdmissionConfiguration, API_VERSION, "AdmissionConfiguration")
+    raise_config_errors(
+        path,
+        [f"plugins: {entry.name} has no settings" for entry in configuration.plugins if entry.name != "PodSecurity"],
+    )
+    if not configuration.plugins:
+        return PodSecuritySettings()
+    plugin = configuration.plugins[0]
     if plugin.path:
         path = path.parent / plugin.path
-        return _settings(path, read(path, PodSecurityConfiguration, POD_SECURITY, "PodSecurityConfiguration"))
+        return _build_settings(
+            path, read_config_file(path, PodSecurityConfiguration, POD_SECURITY, "PodSecurityConfiguration")
+        )
     document = dict(plugin.configuration or {})
-    named = document.pop("apiVersion", ""), document.pop("kind", "")
-    if named != (POD_SECURITY, "PodSecurityConfiguration"):
+    type_meta = document.pop("apiVersion", ""), document.pop("kind", "")
+    if type_meta != (POD_SECURITY, "PodSecurityConfiguration"):
         raise ValueError(f"{path}: plugins[0].configuration: expected PodSecurityConfiguration of {POD_SECURITY}")
     try:
-        return _settings(path, msgspec.convert(document, PodSecurityConfiguration))
+        return _build_settings(path, msgspec.convert(document, PodSecurityConfiguration))
     except msgspec.ValidationError as error:
         raise ValueError(f"{path}: plugins[0].configuration: {error}") from error
 
 
-def _settings(path: Path, found: PodSecurityConfiguration) -> Settings:
-    known = dict.fromkeys(MODES, "privileged") | {f"{mode}-version": "latest" for mode in MODES}
-    check(path, [f"defaults: there is no {name!r}" for name in found.defaults if name not in known])
-    labels = {f"{PREFIX}{name}": value for name, value in (known | found.defaults).items()}
-    policy, errors = policy_of(labels, Policy())
-    check(path, [f"defaults: {error.bad_value!r} {error.detail}" for error in errors])
-    exempt = found.exemptions
-    return Settings(
+def _build_settings(path: Path, configuration: PodSecurityConfiguration) -> PodSecuritySettings:
+    builtin_defaults = dict.fromkeys(MODES, "privileged") | {f"{mode}-version": "latest" for mode in MODES}
+    raise_config_errors(
+        path, [f"defaults: there is no {name!r}" for name in configuration.defaults if name not in builtin_defaults]
+    )
+    labels = {f"{PREFIX}{name}": value for name, value in (builtin_defaults | configuration.defaults).items()}
+    policy, errors = policy_of(labels, SecurityPolicy())
+    raise_config_errors(path, [f"defaults: {error.bad_value!r} {error.detail}" for error in errors])
+    exempt = configuration.exemptions
+    return PodSecuritySettings(
         policy, frozenset(exempt.usernames), frozenset(exempt.runtime_classes), frozenset(exempt.namespaces)
     )

@@ -6,104 +6,104 @@ from collections.abc import Iterator
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
-from orchestrator.apiserver.mirror import Mirror
+from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.writes.write import Write
 
 ANNOTATION = "kubernetes.io/limit-ranger"
-WORDS = {"requests": "request", "limits": "limit"}
-OF_PODS = ("cpu", "memory", "hugepages-")
+SINGULAR_NAMES = {"requests": "request", "limits": "limit"}
+POD_LEVEL_PREFIXES = ("cpu", "memory", "hugepages-")
 """The name prefixes of the resources that can be set at pod level."""
-NONE = Quantity.of(0)
+ZERO = Quantity.from_units(0)
 
 
-def apply_limits(mirror: Mirror, write: Write) -> None:
+def apply_limits(mirror: ObjectMirror, write: Write) -> None:
     """Fill in the requests and limits that a new pod leaves out."""
     obj = write.new
     assert obj is not None
-    told: list[str] = []
+    notes: list[str] = []
     for limit_range in mirror.items("", "limitranges", write.call.namespace):
-        for limit in _limits(limit_range, "Container"):
-            _fill(obj["spec"], limit, told)
-    if told:
+        for limit in _iter_limits_of_type(limit_range, "Container"):
+            _apply_pod_defaults(obj["spec"], limit, notes)
+    if notes:
         annotations = obj["metadata"].get("annotations") or {}
-        obj["metadata"]["annotations"] = annotations | {ANNOTATION: "LimitRanger plugin set: " + "; ".join(told)}
+        obj["metadata"]["annotations"] = annotations | {ANNOTATION: "LimitRanger plugin set: " + "; ".join(notes)}
 
 
-def _limits(limit_range: Object, kind: str) -> Iterator[Object]:
+def _iter_limits_of_type(limit_range: Object, kind: str) -> Iterator[Object]:
     return (limit for limit in (limit_range.get("spec") or {}).get("limits") or () if limit.get("type") == kind)
 
 
-def _fill(spec: Object, limit: Object, told: list[str]) -> None:
-    """Set the missing values. ``told`` gets a text for each container and kind of value, for the annotation."""
+def _apply_pod_defaults(spec: Object, limit: Object, notes: list[str]) -> None:
+    """Set the missing values. ``notes`` gets a text for each container and kind of value, for the annotation."""
     defaults = {"requests": limit.get("defaultRequest") or {}, "limits": limit.get("default") or {}}
-    for kind, word in (("containers", "container"), ("initContainers", "init container")):
+    for kind, label in (("containers", "container"), ("initContainers", "init container")):
         if kind in spec:
-            spec[kind] = [_filled(container, defaults, word, told) for container in spec[kind]]
+            spec[kind] = [_apply_container_defaults(container, defaults, label, notes) for container in spec[kind]]
 
 
-def _filled(container: Object, defaults: dict[str, Object], word: str, told: list[str]) -> Object:
+def _apply_container_defaults(container: Object, defaults: dict[str, Object], label: str, notes: list[str]) -> Object:
     resources = dict(container.get("resources") or {})
     for part, values in defaults.items():
         missing = {name: value for name, value in values.items() if name not in (resources.get(part) or {})}
         if missing:
             resources[part] = (resources.get(part) or {}) | missing
             names = ", ".join(sorted(missing))
-            told.append(f"{names} {WORDS[part]} for {word} {container.get('name', '')}")
+            notes.append(f"{names} {SINGULAR_NAMES[part]} for {label} {container.get('name', '')}")
     return container | {"resources": resources}
 
 
-def check_limits(mirror: Mirror, write: Write) -> None:
+def check_limits(mirror: ObjectMirror, write: Write) -> None:
     """Check a new pod or claim against the minimum and maximum of each LimitRange. Raises Forbidden with all
     violations."""
     assert write.new is not None
     for limit_range in mirror.items("", "limitranges", write.call.namespace):
-        broken = list(_broken(limit_range, write.new, write.resource.kind == "Pod"))
-        if broken:
-            text = broken[0] if len(broken) == 1 else f"[{', '.join(broken)}]"
-            raise write.forbidden(text)
+        violations = list(_find_violations(limit_range, write.new, write.resource.kind == "Pod"))
+        if violations:
+            text = violations[0] if len(violations) == 1 else f"[{', '.join(violations)}]"
+            raise write.build_forbidden_error(text)
 
 
-def _broken(limit_range: Object, obj: Object, pod: bool) -> Iterator[str]:
-    if not pod:
+def _find_violations(limit_range: Object, obj: Object, is_pod: bool) -> Iterator[str]:
+    if not is_pod:
         requests = {"requests": (obj["spec"].get("resources") or {}).get("requests") or {}}
-        for limit in _limits(limit_range, "PersistentVolumeClaim"):
-            yield from _bounds(limit, requests, "PersistentVolumeClaim", requests_only=True)
+        for limit in _iter_limits_of_type(limit_range, "PersistentVolumeClaim"):
+            yield from _check_bounds(limit, requests, "PersistentVolumeClaim", requests_only=True)
         return
     containers = [*(obj["spec"].get("initContainers") or ()), *(obj["spec"].get("containers") or ())]
-    for limit in _limits(limit_range, "Container"):
+    for limit in _iter_limits_of_type(limit_range, "Container"):
         for container in containers:
-            yield from _bounds(limit, container.get("resources") or {}, "Container")
-    for limit in _limits(limit_range, "Pod"):
-        yield from _bounds(limit, pod_resources(obj["spec"]), "Pod")
+            yield from _check_bounds(limit, container.get("resources") or {}, "Container")
+    for limit in _iter_limits_of_type(limit_range, "Pod"):
+        yield from _check_bounds(limit, pod_resources(obj["spec"]), "Pod")
 
 
-def _bounds(limit: Object, resources: Object, kind: str, requests_only: bool = False) -> Iterator[str]:
+def _check_bounds(limit: Object, resources: Object, kind: str, requests_only: bool = False) -> Iterator[str]:
     requests, limits = resources.get("requests") or {}, resources.get("limits") or {}
-    for name, least in sorted((limit.get("min") or {}).items()):
-        broken = next(_at_least(name, least, requests, "request", kind), "")
-        if not broken and not requests_only and name in limits:
-            broken = next(_at_least(name, least, limits, "limit", kind), "")
-        if broken:
-            yield broken
-    for name, most in sorted((limit.get("max") or {}).items()):
-        found = requests if requests_only else limits
-        word = "request" if requests_only else "limit"
-        if name not in found:
-            yield f"maximum {name} usage per {kind} is {most}.  No {word} is specified"
-        elif _less(most, found[name]):
-            yield f"maximum {name} usage per {kind} is {most}, but {word} is {found[name]}"
+    for name, minimum in sorted((limit.get("min") or {}).items()):
+        violation = next(_check_minimum(name, minimum, requests, "request", kind), "")
+        if not violation and not requests_only and name in limits:
+            violation = next(_check_minimum(name, minimum, limits, "limit", kind), "")
+        if violation:
+            yield violation
+    for name, maximum in sorted((limit.get("max") or {}).items()):
+        amounts = requests if requests_only else limits
+        label = "request" if requests_only else "limit"
+        if name not in amounts:
+            yield f"maximum {name} usage per {kind} is {maximum}.  No {label} is specified"
+        elif _is_less(maximum, amounts[name]):
+            yield f"maximum {name} usage per {kind} is {maximum}, but {label} is {amounts[name]}"
     for name, ratio in sorted((limit.get("maxLimitRequestRatio") or {}).items()):
-        yield from _ratio(name, ratio, requests, limits, kind)
+        yield from _check_ratio(name, ratio, requests, limits, kind)
 
 
-def _at_least(name: str, least: str, found: Object, word: str, kind: str) -> Iterator[str]:
-    if name not in found:
-        yield f"minimum {name} usage per {kind} is {least}.  No {word} is specified"
-    elif _less(found[name], least):
-        yield f"minimum {name} usage per {kind} is {least}, but {word} is {found[name]}"
+def _check_minimum(name: str, minimum: str, amounts: Object, label: str, kind: str) -> Iterator[str]:
+    if name not in amounts:
+        yield f"minimum {name} usage per {kind} is {minimum}.  No {label} is specified"
+    elif _is_less(amounts[name], minimum):
+        yield f"minimum {name} usage per {kind} is {minimum}, but {label} is {amounts[name]}"
 
 
-def _ratio(name: str, ratio: str, requests: Object, limits: Object, kind: str) -> Iterator[str]:
+def _check_ratio(name: str, ratio: str, requests: Object, limits: Object, kind: str) -> Iterator[str]:
     head = f"{name} max limit to request ratio per {kind} is {ratio}"
     request, limit = Quantity.parse(requests.get(name, "0")), Quantity.parse(limits.get(name, "0"))
     if not request or not limit:
@@ -116,7 +116,7 @@ def _ratio(name: str, ratio: str, requests: Object, limits: Object, kind: str) -
         yield f"{head}, but provided ratio is {limit.as_float() / request.as_float():f}"
 
 
-def _less(left: str, right: str) -> bool:
+def _is_less(left: str, right: str) -> bool:
     return Quantity.parse(left) < Quantity.parse(right)
 
 
@@ -130,29 +130,31 @@ def pod_resources(spec: Object) -> Object:
     for part in ("requests", "limits"):
         sums: dict[str, Quantity] = {}
         for container in spec.get("containers") or ():
-            _add(sums, _amounts(container, part))
-        beside: dict[str, Quantity] = {}
+            _add_amounts(sums, _read_amounts(container, part))
+        sidecars: dict[str, Quantity] = {}
         peak: dict[str, Quantity] = {}
         for container in spec.get("initContainers") or ():
-            needed = dict(beside)
-            _add(needed, _amounts(container, part))
-            peak |= {name: max(peak.get(name, NONE), value) for name, value in needed.items()}
+            needed = dict(sidecars)
+            _add_amounts(needed, _read_amounts(container, part))
+            peak |= {name: max(peak.get(name, ZERO), value) for name, value in needed.items()}
             if container.get("restartPolicy") == "Always":
-                _add(sums, _amounts(container, part))
-                beside = needed
-        sums |= {name: max(sums.get(name, NONE), value) for name, value in peak.items()}
-        sums |= {name: value for name, value in _amounts(spec, part).items() if name.startswith(OF_PODS)}
+                _add_amounts(sums, _read_amounts(container, part))
+                sidecars = needed
+        sums |= {name: max(sums.get(name, ZERO), value) for name, value in peak.items()}
+        sums |= {
+            name: value for name, value in _read_amounts(spec, part).items() if name.startswith(POD_LEVEL_PREFIXES)
+        }
         overhead = {name: Quantity.parse(value) for name, value in (spec.get("overhead") or {}).items()}
-        _add(sums, {name: value for name, value in overhead.items() if part == "requests" or name in sums})
+        _add_amounts(sums, {name: value for name, value in overhead.items() if part == "requests" or name in sums})
         total[part] = {name: str(value) for name, value in sums.items()}
     return total
 
 
-def _amounts(holder: Object, part: str) -> dict[str, Quantity]:
+def _read_amounts(holder: Object, part: str) -> dict[str, Quantity]:
     """The requests or limits of a container or pod."""
     return {name: Quantity.parse(value) for name, value in ((holder.get("resources") or {}).get(part) or {}).items()}
 
 
-def _add(sums: dict[str, Quantity], more: dict[str, Quantity]) -> None:
-    for name, value in more.items():
-        sums[name] = sums.get(name, NONE) + value
+def _add_amounts(sums: dict[str, Quantity], amounts: dict[str, Quantity]) -> None:
+    for name, value in amounts.items():
+        sums[name] = sums.get(name, ZERO) + value

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.mirror import Mirror
+from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.writes.write import Operation, Write
 
 IMMORTAL = frozenset(("default", "kube-system", "kube-public"))
 
 
-def check_namespace(mirror: Mirror, write: Write) -> None:
-    """Raises NotFound, or Forbidden with the cause NamespaceTerminating, which controllers check."""
+def check_namespace(mirror: ObjectMirror, write: Write) -> None:
+    """Checks that the namespace of a write exists and is not terminating, and that no system namespace is deleted.
+
+    Raises NotFound, or Forbidden with the cause NamespaceTerminating, which controllers check.
+    """
     call = write.call
     if write.action.operation is Operation.DELETE:
         if call.name in IMMORTAL:
@@ -23,7 +26,7 @@ def check_namespace(mirror: Mirror, write: Write) -> None:
     if not namespace["metadata"].get("deletionTimestamp"):
         return
     text = f"namespace {call.namespace} is being terminated"
-    error = write.forbidden(
+    error = write.build_forbidden_error(
         f"unable to create new content in namespace {call.namespace} because it is being terminated"
     )
     cause = {"reason": "NamespaceTerminating", "message": text, "field": "metadata.namespace"}

@@ -9,7 +9,7 @@ import msgspec
 
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.mirror import Mirror
+from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.client.protocol import PatchType, Verb
 
 
@@ -23,15 +23,15 @@ class _Pod(msgspec.Struct):
     spec: _PodSpec | None = None
 
 
-_pod = msgspec.msgpack.Decoder(_Pod).decode
+_decode_pod = msgspec.msgpack.Decoder(_Pod).decode
 
 
-Need = tuple[str, bytes]
+PrefetchRequest = tuple[str, bytes]
 """What determines the objects that admission looks up: the namespace, and the request body of a new pod (empty for
 other kinds)."""
 
 
-def need_of(call: Call) -> Need | None:
+def build_prefetch_request(call: Call) -> PrefetchRequest | None:
     """The objects that admission has to look up for a request; None if there are none."""
     request = call.request
     if not call.namespace or not (request.verb == Verb.CREATE or request.patch_type is PatchType.APPLY):
@@ -40,27 +40,31 @@ def need_of(call: Call) -> Need | None:
     return call.namespace, request.body if is_pod else b""
 
 
-def keys_needed(mirror: Mirror, need: Need) -> Iterator[str]:
+def iter_prefetch_keys(mirror: ObjectMirror, prefetch: PrefetchRequest) -> Iterator[str]:
     """The store keys of the namespace and of a new pod's service account and classes, except those in the mirror."""
-    namespace, body = need
-    yield from _missing(mirror, object_key("", "namespaces", "", namespace))
+    namespace, body = prefetch
+    yield from _yield_if_not_mirrored(mirror, object_key("", "namespaces", "", namespace))
     if body:
-        spec = _spec_of(body)
+        spec = _decode_pod_spec(body)
         account = spec.serviceAccountName or "default"
-        yield from _missing(mirror, object_key("", "serviceaccounts", namespace, account))
+        yield from _yield_if_not_mirrored(mirror, object_key("", "serviceaccounts", namespace, account))
         if spec.priorityClassName:
-            yield from _missing(mirror, object_key("scheduling.k8s.io", "priorityclasses", "", spec.priorityClassName))
+            yield from _yield_if_not_mirrored(
+                mirror, object_key("scheduling.k8s.io", "priorityclasses", "", spec.priorityClassName)
+            )
         if spec.runtimeClassName:
-            yield from _missing(mirror, object_key("node.k8s.io", "runtimeclasses", "", spec.runtimeClassName))
+            yield from _yield_if_not_mirrored(
+                mirror, object_key("node.k8s.io", "runtimeclasses", "", spec.runtimeClassName)
+            )
 
 
-def _spec_of(body: bytes) -> _PodSpec:
+def _decode_pod_spec(body: bytes) -> _PodSpec:
     try:
-        return _pod(body).spec or _PodSpec()
+        return _decode_pod(body).spec or _PodSpec()
     except (msgspec.DecodeError, msgspec.ValidationError):
         return _PodSpec()  # the handler of the verb reports the invalid body later
 
 
-def _missing(mirror: Mirror, key: str) -> Iterator[str]:
+def _yield_if_not_mirrored(mirror: ObjectMirror, key: str) -> Iterator[str]:
     if mirror.get(key) is None:
         yield key

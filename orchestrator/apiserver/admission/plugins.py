@@ -18,23 +18,23 @@ from orchestrator.apiserver.admission.node_taints import taint_node
 from orchestrator.apiserver.admission.pod_security import plugin as pod_security
 from orchestrator.apiserver.admission.pod_security.plugin import PodSecurity
 from orchestrator.apiserver.admission.priority import set_priority
-from orchestrator.apiserver.admission.protection import FINALIZERS, protect
+from orchestrator.apiserver.admission.protection import FINALIZERS, add_protection_finalizer
 from orchestrator.apiserver.admission.runtime_class import check_overhead, set_runtime_class
-from orchestrator.apiserver.admission.service_account import set_account
+from orchestrator.apiserver.admission.service_account import set_service_account
 from orchestrator.apiserver.admission.storage_class import set_storage_class
-from orchestrator.apiserver.admission.tolerations import tolerate
+from orchestrator.apiserver.admission.tolerations import add_default_tolerations
 from orchestrator.apiserver.authorizer import Authorizer
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.mirror import Mirror
+from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.nodes.restriction import NodeRestriction
-from orchestrator.apiserver.special.resize import check_node
-from orchestrator.apiserver.storage import Storage
+from orchestrator.apiserver.special.resize import check_resize_fits_node
+from orchestrator.apiserver.storage import StoreClient
 from orchestrator.apiserver.writes.write import Operation, Write
 
-Handles = Callable[[Operation, Resource, str], bool]
+RequestFilter = Callable[[Operation, Resource, str], bool]
 """Says whether a plugin handles requests with this operation, resource and subresource."""
 
-OF_UPDATES = frozenset(("DefaultTolerationSeconds", "PersistentVolumeClaimResize", "PodSecurity", "Priority"))
+UPDATE_PLUGINS = frozenset(("DefaultTolerationSeconds", "PersistentVolumeClaimResize", "PodSecurity", "Priority"))
 """The built-in plugins that also run when an object is updated or patched."""
 
 
@@ -45,7 +45,7 @@ class Plugin(msgspec.Struct, frozen=True):
     run: Callable[[Write], Any]
     """Reads ``write.call``, ``write.old`` and ``write.new``; changes ``write.new`` in place if it ``mutates``. Raises
     ``StatusError`` to refuse. A coroutine function if ``outside`` is true."""
-    handles: Handles = lambda operation, resource, subresource: True
+    handles: RequestFilter = lambda operation, resource, subresource: True
     mutates: bool = False
     """A mutating plugin runs before preparation and validation. Other plugins see the object as it will be stored."""
     outside: bool = False
@@ -58,7 +58,7 @@ class Plugin(msgspec.Struct, frozen=True):
     again: Callable[[Write], bool] | None = None
     """Says whether a mutating ``outside`` plugin runs a second time, after the built-in plugins have seen the changes
     of the external services. None means never."""
-    concerns_alike: Handles = lambda operation, resource, subresource: False
+    concerns_alike: RequestFilter = lambda operation, resource, subresource: False
     """Says, for an operation, resource and subresource, whether ``concerns`` depends only on the new object and on
     mirrored objects. If so, ``writes.cache`` may be used for the writes that stay in the queue."""
     versions: Callable[[Write], Iterable[Resource]] | None = None
@@ -72,44 +72,57 @@ class Plugin(msgspec.Struct, frozen=True):
     """Whether the result depends only on the request and on mirrored objects, so that ``writes.cache`` may reuse it."""
 
 
-def built_in(mirror: Mirror, storage: Storage, config: ServerConfig, authorizer: Authorizer) -> tuple[Plugin, ...]:
+def build_builtin_plugins(
+    mirror: ObjectMirror, storage: StoreClient, config: ServerConfig, authorizer: Authorizer
+) -> tuple[Plugin, ...]:
     """The plugins that ``config`` enables, in the order in which Kubernetes runs them.
 
     ResourceQuota is a stage of its own: it looks at all the writes of a turn.
     """
     security = PodSecurity(mirror, config.pod_security)
-    rows: tuple[tuple[str, Callable[[Write], None], Handles, bool], ...] = (
+    rows: tuple[tuple[str, Callable[[Write], None], RequestFilter, bool], ...] = (
         ("NamespaceLifecycle", partial(check_namespace, mirror), _needs_namespace, True),
-        ("LimitRanger", partial(apply_limits, mirror), _new("Pod"), True),
-        ("ServiceAccount", partial(set_account, mirror), _new("Pod"), True),
-        ("TaintNodesByCondition", taint_node, _new("Node"), True),
-        ("Priority", partial(set_priority, mirror), _new("Pod"), True),
-        ("DefaultTolerationSeconds", tolerate, _new("Pod"), True),
-        ("DefaultStorageClass", partial(set_storage_class, mirror), _new("PersistentVolumeClaim"), True),
-        ("StorageObjectInUseProtection", protect, _new(*FINALIZERS), True),
-        ("RuntimeClass", partial(set_runtime_class, mirror), _new("Pod"), True),
-        ("DefaultIngressClass", partial(set_ingress_class, mirror), _new("Ingress"), True),
-        ("PersistentVolumeClaimResize", partial(check_resize, mirror), _new("PersistentVolumeClaim"), False),
-        ("LimitRanger", partial(check_limits, mirror), _new("Pod", "PersistentVolumeClaim"), False),
-        ("PodSecurity", security.check, pod_security.handles, False),
-        ("RuntimeClass", partial(check_overhead, mirror), _new("Pod"), False),
+        ("LimitRanger", partial(apply_limits, mirror), _make_kind_filter("Pod"), True),
+        ("ServiceAccount", partial(set_service_account, mirror), _make_kind_filter("Pod"), True),
+        ("TaintNodesByCondition", taint_node, _make_kind_filter("Node"), True),
+        ("Priority", partial(set_priority, mirror), _make_kind_filter("Pod"), True),
+        ("DefaultTolerationSeconds", add_default_tolerations, _make_kind_filter("Pod"), True),
+        ("DefaultStorageClass", partial(set_storage_class, mirror), _make_kind_filter("PersistentVolumeClaim"), True),
+        ("StorageObjectInUseProtection", add_protection_finalizer, _make_kind_filter(*FINALIZERS), True),
+        ("RuntimeClass", partial(set_runtime_class, mirror), _make_kind_filter("Pod"), True),
+        ("DefaultIngressClass", partial(set_ingress_class, mirror), _make_kind_filter("Ingress"), True),
+        (
+            "PersistentVolumeClaimResize",
+            partial(check_resize, mirror),
+            _make_kind_filter("PersistentVolumeClaim"),
+            False,
+        ),
+        ("LimitRanger", partial(check_limits, mirror), _make_kind_filter("Pod", "PersistentVolumeClaim"), False),
+        ("PodSecurity", security.check, pod_security.handles_request, False),
+        ("RuntimeClass", partial(check_overhead, mirror), _make_kind_filter("Pod"), False),
     )
     existing_pods = partial(security.warn_of_existing_pods, storage)
     restriction = NodeRestriction(storage, authorizer)
-    outside = (
-        Plugin("PodResizeValidator", partial(check_node, storage), _resize, outside=True),
+    external = (
+        Plugin("PodResizeValidator", partial(check_resize_fits_node, storage), _is_pod_resize, outside=True),
         Plugin("PodSecurity", existing_pods, pod_security.handles_relabelling, outside=True),
         Plugin("NodeRestriction", restriction.check, restriction.handles, mutates=True, outside=True, of_nodes=True),
     )
-    inside = [
-        Plugin(name, run if name in OF_UPDATES else _of_creates(run), handles, mutates=mutates, repeatable=True)
+    internal = [
+        Plugin(
+            name,
+            run if name in UPDATE_PLUGINS else _restrict_to_creates(run),
+            handles,
+            mutates=mutates,
+            repeatable=True,
+        )
         for name, run, handles, mutates in rows
     ]
-    inside.append(Plugin("LimitRanger", partial(check_limits, mirror), _resize, repeatable=True))
-    return tuple(plugin for plugin in (*inside, *outside) if plugin.name in config.admission)
+    internal.append(Plugin("LimitRanger", partial(check_limits, mirror), _is_pod_resize, repeatable=True))
+    return tuple(plugin for plugin in (*internal, *external) if plugin.name in config.admission)
 
 
-def _of_creates(run: Callable[[Write], None]) -> Callable[[Write], None]:
+def _restrict_to_creates(run: Callable[[Write], None]) -> Callable[[Write], None]:
     """Run the plugin only for creations. An update or patch of a missing object also creates it, which the request
     alone does not show."""
 
@@ -120,8 +133,8 @@ def _of_creates(run: Callable[[Write], None]) -> Callable[[Write], None]:
     return run_on_create
 
 
-def _new(*kinds: str) -> Handles:
-    """Whether a request may create an object of one of Kubernetes' own ``kinds``."""
+def _make_kind_filter(*kinds: str) -> RequestFilter:
+    """Returns a filter for the requests that may create an object of one of Kubernetes' own ``kinds``."""
 
     def handles(operation: Operation, resource: Resource, subresource: str) -> bool:
         writes = operation in (Operation.CREATE, Operation.UPDATE) and not subresource
@@ -130,7 +143,7 @@ def _new(*kinds: str) -> Handles:
     return handles
 
 
-def _resize(operation: Operation, resource: Resource, subresource: str) -> bool:
+def _is_pod_resize(operation: Operation, resource: Resource, subresource: str) -> bool:
     return subresource == "resize" and operation is Operation.UPDATE and resource.kind == "Pod" and not resource.group
 
 

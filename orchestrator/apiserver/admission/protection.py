@@ -11,7 +11,7 @@ FINALIZERS = {
 }
 
 
-def protect(write: Write) -> None:
+def add_protection_finalizer(write: Write) -> None:
     obj = write.new
     assert obj is not None
     finalizer = FINALIZERS[write.resource.kind]

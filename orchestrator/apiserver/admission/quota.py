@@ -14,7 +14,7 @@ from orchestrator.apimachinery.encoded import Object, encode_part
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apiserver.admission.usage import Usage, matches_scopes, usage_of
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.mirror import Mirror
+from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.writes.write import Write
 from orchestrator.store.protocol import Change
 
@@ -25,8 +25,8 @@ Commit = Callable[[Sequence[Change]], Awaitable[bool]]
 """Commits changes and returns whether all succeeded. If not, the mirror has the current objects (``writes.commit``)."""
 
 
-class Quotas:
-    def __init__(self, mirror: Mirror, commit: Commit) -> None:
+class QuotaAdmission:
+    def __init__(self, mirror: ObjectMirror, commit: Commit) -> None:
         self._mirror = mirror
         self._commit = commit
 
@@ -48,15 +48,15 @@ class Quotas:
         """Charge the writes of one namespace. Returns those that were refused."""
         refused: list[Write] = []
         for _ in range(MAX_CHARGES):
-            changes, over = _plan(self._mirror, namespace, writes)
-            for write, error in over:
-                write.refuse(error)
+            changes, exceeding = _plan_charges(self._mirror, namespace, writes)
+            for write, error in exceeding:
+                write.reject(error)
                 refused.append(write)
                 writes.remove(write)
             if not changes or await self._commit(changes):
                 return refused
         for write in writes:
-            write.refuse(errors.conflict("", "resourcequotas", "", "the quota changes too often to be charged"))
+            write.reject(errors.conflict("", "resourcequotas", "", "the quota changes too often to be charged"))
         return [*refused, *writes]
 
 
@@ -68,31 +68,31 @@ def _is_charged(write: Write) -> bool:
     )
 
 
-def _plan(
-    mirror: Mirror, namespace: str, writes: list[Write]
+def _plan_charges(
+    mirror: ObjectMirror, namespace: str, writes: list[Write]
 ) -> tuple[list[Change], list[tuple[Write, errors.StatusError]]]:
     """The new statuses of the quotas, and the writes that exceed one."""
     quotas = list(mirror.items("", "resourcequotas", namespace))
-    used = [_used(quota) for quota in quotas]
+    used = [_parse_used_amounts(quota) for quota in quotas]
     touched: set[int] = set()
     refused: list[tuple[Write, errors.StatusError]] = []
     for write in writes:
         assert write.new is not None
-        charged = [(position, _added(write, quota)) for position, quota in enumerate(quotas)]
+        charged = [(position, _compute_usage_delta(write, quota)) for position, quota in enumerate(quotas)]
         error = None
         for position, added in charged:
             if added:
-                error = error or _exceeds(write, quotas[position], used[position], added)
+                error = error or _check_quota_exceeded(write, quotas[position], used[position], added)
         if error is not None:
             refused.append((write, error))
             continue
         for position, added in charged:
-            if not write.call.options.dry_run and _add(used[position], added):
+            if not write.call.options.dry_run and _add_usage(used[position], added):
                 touched.add(position)
-    return [_charged(quotas[position], used[position]) for position in sorted(touched)], refused
+    return [_build_status_change(quotas[position], used[position]) for position in sorted(touched)], refused
 
 
-def _added(write: Write, quota: Object) -> Usage:
+def _compute_usage_delta(write: Write, quota: Object) -> Usage:
     """What a write adds to the usage of a quota. A change may bring an object into the quota's scopes."""
     assert write.new is not None
     if not matches_scopes(quota, write.new):
@@ -100,35 +100,35 @@ def _added(write: Write, quota: Object) -> Usage:
     added = usage_of(write.resource, write.new)
     if write.old is None or not matches_scopes(quota, write.old):
         return added
-    return _minus(added, usage_of(write.resource, write.old))
+    return _subtract_usage(added, usage_of(write.resource, write.old))
 
 
-def _charged(quota: Object, used: Usage) -> Change:
+def _build_status_change(quota: Object, used: Usage) -> Change:
     """The store change that sets a quota's ``status.used``, conditional on the quota's resourceVersion."""
     metadata = quota["metadata"]
-    status = (quota.get("status") or {}) | {"hard": _hard(quota)}
+    status = (quota.get("status") or {}) | {"hard": _get_hard_limits(quota)}
     status["used"] = {name: str(value) for name, value in used.items()}
     key = object_key("", "resourcequotas", metadata["namespace"], metadata["name"])
     return Change(key, (None, encode_part(status), None), int(metadata["resourceVersion"]))
 
 
-def _hard(quota: Object) -> Object:
+def _get_hard_limits(quota: Object) -> Object:
     hard: Object = (quota.get("spec") or {}).get("hard") or {}
     return hard
 
 
-def _used(quota: Object) -> Usage:
-    known = (quota.get("status") or {}).get("used") or {}
-    return {name: Quantity.parse(known.get(name, "0")) for name in _hard(quota)}
+def _parse_used_amounts(quota: Object) -> Usage:
+    recorded = (quota.get("status") or {}).get("used") or {}
+    return {name: Quantity.parse(recorded.get(name, "0")) for name in _get_hard_limits(quota)}
 
 
-def _minus(added: Usage, credit: Usage) -> Usage:
-    zero = Quantity.of(0)
-    left = {name: value - credit.get(name, zero) for name, value in added.items()}
-    return {name: value for name, value in left.items() if value > zero}
+def _subtract_usage(added: Usage, credit: Usage) -> Usage:
+    zero = Quantity.from_units(0)
+    difference = {name: value - credit.get(name, zero) for name, value in added.items()}
+    return {name: value for name, value in difference.items() if value > zero}
 
 
-def _add(used: Usage, added: Usage) -> bool:
+def _add_usage(used: Usage, added: Usage) -> bool:
     touched = False
     for name, value in added.items():
         if name in used and value:
@@ -137,28 +137,30 @@ def _add(used: Usage, added: Usage) -> bool:
     return touched
 
 
-def _exceeds(write: Write, quota: Object, used: Usage, added: Usage) -> errors.StatusError | None:
+def _check_quota_exceeded(write: Write, quota: Object, used: Usage, added: Usage) -> errors.StatusError | None:
     assert write.new is not None
-    hard = _hard(quota)
-    given = usage_of(write.resource, write.new)
-    missing = sorted(item for item in hard if item not in given and _must_be_given(write, item))
+    hard = _get_hard_limits(quota)
+    usage = usage_of(write.resource, write.new)
+    missing = sorted(item for item in hard if item not in usage and _is_required_resource(write, item))
     if missing:
-        return write.forbidden(f"failed quota: {quota['metadata']['name']}: must specify {_each(missing, write.new)}")
-    over = sorted(
+        return write.build_forbidden_error(
+            f"failed quota: {quota['metadata']['name']}: must specify {_format_missing_resources(missing, write.new)}"
+        )
+    exceeded = sorted(
         item
         for item, value in added.items()
         if item in used and value and used[item] + value > Quantity.parse(hard[item])
     )
-    if not over:
+    if not exceeded:
         return None
-    asked = ",".join(f"{item}={added[item]}" for item in over)
-    taken = ",".join(f"{item}={used[item]}" for item in over)
-    limit = ",".join(f"{item}={Quantity.parse(hard[item])}" for item in over)
-    why = f"exceeded quota: {quota['metadata']['name']}, requested: {asked}, used: {taken}, limited: {limit}"
-    return write.forbidden(why)
+    requested = ",".join(f"{item}={added[item]}" for item in exceeded)
+    used_text = ",".join(f"{item}={used[item]}" for item in exceeded)
+    limit = ",".join(f"{item}={Quantity.parse(hard[item])}" for item in exceeded)
+    reason = f"exceeded quota: {quota['metadata']['name']}, requested: {requested}, used: {used_text}, limited: {limit}"
+    return write.build_forbidden_error(reason)
 
 
-def _must_be_given(write: Write, item: str) -> bool:
+def _is_required_resource(write: Write, item: str) -> bool:
     return write.resource.kind == "Pod" and item in (
         "cpu",
         "memory",
@@ -169,6 +171,6 @@ def _must_be_given(write: Write, item: str) -> bool:
     )
 
 
-def _each(missing: list[str], pod: Object) -> str:
+def _format_missing_resources(missing: list[str], pod: Object) -> str:
     names = ",".join(container["name"] for container in pod["spec"].get("containers") or ())
     return "; ".join(f"{item} for: {names}" for item in missing)

@@ -5,27 +5,30 @@ from __future__ import annotations
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.mirror import Mirror
+from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.writes.write import Write
 
 GROUP = "node.k8s.io"
 
 
-def set_runtime_class(mirror: Mirror, write: Write) -> None:
-    """Raises Forbidden if the class does not exist, or if the pod contradicts it."""
+def set_runtime_class(mirror: ObjectMirror, write: Write) -> None:
+    """Sets the overhead and the scheduling constraints of a new pod from its RuntimeClass.
+
+    Raises Forbidden if the class does not exist, or if the pod contradicts it.
+    """
     obj = write.new
     assert obj is not None
     spec = obj["spec"]
     name = spec.get("runtimeClassName")
     if name is None:
         return
-    runtime_class = _named(mirror, write, name)
+    runtime_class = _get_runtime_class(mirror, write, name)
     if (overhead := runtime_class.get("overhead")) is not None:
         fixed = overhead.get("podFixed") or {}
         if spec.get("overhead"):
-            _compare_overhead(write, spec["overhead"], fixed)
+            _require_equal_overhead(write, spec["overhead"], fixed)
         if fixed:
-            spec["overhead"] = {name: str(amount) for name, amount in _amounts(fixed).items()}
+            spec["overhead"] = {name: str(amount) for name, amount in _parse_amounts(fixed).items()}
     scheduling = runtime_class.get("scheduling")
     if scheduling is not None:
         _set_node_selector(write, spec, scheduling.get("nodeSelector") or {})
@@ -34,59 +37,64 @@ def set_runtime_class(mirror: Mirror, write: Write) -> None:
             spec["tolerations"] = merged
 
 
-def check_overhead(mirror: Mirror, write: Write) -> None:
-    """Raises Forbidden unless the pod, after all mutations, has exactly the overhead of its class."""
+def check_overhead(mirror: ObjectMirror, write: Write) -> None:
+    """Checks that the pod, after all mutations, has exactly the overhead of its class. Raises Forbidden otherwise."""
     assert write.new is not None
     spec = write.new["spec"]
-    name, given = spec.get("runtimeClassName"), spec.get("overhead")
-    overhead = None if name is None else _named(mirror, write, name).get("overhead")
+    name, pod_overhead = spec.get("runtimeClassName"), spec.get("overhead")
+    overhead = None if name is None else _get_runtime_class(mirror, write, name).get("overhead")
     if overhead is not None:
-        _compare_overhead(write, given or {}, overhead.get("podFixed") or {})
-    elif given is not None:
-        raise write.forbidden("pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead")
+        _require_equal_overhead(write, pod_overhead or {}, overhead.get("podFixed") or {})
+    elif pod_overhead is not None:
+        raise write.build_forbidden_error(
+            "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead"
+        )
 
 
-def _named(mirror: Mirror, write: Write, name: str) -> Object:
-    found = mirror.get(object_key(GROUP, "runtimeclasses", "", name))
-    if found is None:
-        raise write.forbidden(f'pod rejected: RuntimeClass "{name}" not found')
-    return found
+def _get_runtime_class(mirror: ObjectMirror, write: Write, name: str) -> Object:
+    runtime_class = mirror.get(object_key(GROUP, "runtimeclasses", "", name))
+    if runtime_class is None:
+        raise write.build_forbidden_error(f'pod rejected: RuntimeClass "{name}" not found')
+    return runtime_class
 
 
-def _compare_overhead(write: Write, given: Object, fixed: Object) -> None:
-    if _amounts(given) != _amounts(fixed):
-        raise write.forbidden("pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead")
+def _require_equal_overhead(write: Write, pod_overhead: Object, class_overhead: Object) -> None:
+    if _parse_amounts(pod_overhead) != _parse_amounts(class_overhead):
+        raise write.build_forbidden_error("pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead")
 
 
-def _amounts(resources: Object) -> dict[str, Quantity]:
+def _parse_amounts(resources: Object) -> dict[str, Quantity]:
     return {name: Quantity.parse(amount) for name, amount in resources.items()}
 
 
 def _set_node_selector(write: Write, spec: Object, selector: Object) -> None:
-    own = spec.get("nodeSelector") or {}
+    pod_selector = spec.get("nodeSelector") or {}
     for key, value in selector.items():
-        if own.get(key, value) != value:
-            raise write.forbidden(
+        if pod_selector.get(key, value) != value:
+            raise write.build_forbidden_error(
                 f"conflict: runtimeClass.scheduling.nodeSelector[{key}] = {value}; "
-                f"pod.spec.nodeSelector[{key}] = {own[key]}"
+                f"pod.spec.nodeSelector[{key}] = {pod_selector[key]}"
             )
     if selector:
-        spec["nodeSelector"] = {**own, **selector}
+        spec["nodeSelector"] = {**pod_selector, **selector}
 
 
 def merge_tolerations(tolerations: list[Object]) -> list[Object]:
     """The tolerations without those that another one covers; of equal ones the first stays."""
     merged: list[Object] = []
     for position, toleration in enumerate(tolerations):
-        if any(_covers(other, toleration) for other in merged):
+        if any(_is_superset_toleration(other, toleration) for other in merged):
             continue
         later = tolerations[position + 1 :]
-        if not any(_covers(other, toleration) and not _covers(toleration, other) for other in later):
+        if not any(
+            _is_superset_toleration(other, toleration) and not _is_superset_toleration(toleration, other)
+            for other in later
+        ):
             merged.append(toleration)
     return merged
 
 
-def _covers(wide: Object, narrow: Object) -> bool:
+def _is_superset_toleration(wide: Object, narrow: Object) -> bool:
     """Whether ``wide`` tolerates every taint that ``narrow`` tolerates, for at least as long."""
     exists = wide.get("operator") == "Exists"
     if wide.get("key", "") != narrow.get("key", "") and (wide.get("key") or not exists):

@@ -7,7 +7,7 @@ import hashlib
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import MIRROR
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.mirror import Mirror
+from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.writes.write import Write
 
 MOUNT_PATH = "/var/run/secrets/kubernetes.io/serviceaccount"
@@ -17,12 +17,12 @@ tokens that a user requested."""
 _ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 
 
-def set_account(mirror: Mirror, write: Write) -> None:
+def set_service_account(mirror: ObjectMirror, write: Write) -> None:
     obj = write.new
     assert obj is not None
     if MIRROR in (obj["metadata"].get("annotations") or {}):
         if obj["spec"].get("serviceAccountName"):
-            raise write.forbidden("a mirror pod may not reference service accounts")
+            raise write.build_forbidden_error("a mirror pod may not reference service accounts")
         return
     namespace = write.call.namespace
     spec = obj["spec"]
@@ -30,22 +30,22 @@ def set_account(mirror: Mirror, write: Write) -> None:
     spec["serviceAccountName"] = spec["serviceAccount"] = name
     account = mirror.get(object_key("", "serviceaccounts", namespace, name))
     if account is None:
-        why = f'error looking up service account {namespace}/{name}: serviceaccount "{name}" not found'
-        raise write.forbidden(why)
-    if _mounts(spec, account):
+        reason = f'error looking up service account {namespace}/{name}: serviceaccount "{name}" not found'
+        raise write.build_forbidden_error(reason)
+    if _should_mount_token(spec, account):
         _mount_token(spec, namespace, name)
     if not spec.get("imagePullSecrets") and account.get("imagePullSecrets"):
         spec["imagePullSecrets"] = account["imagePullSecrets"]
 
 
-def _mounts(spec: Object, account: Object) -> bool:
-    wanted = spec.get("automountServiceAccountToken")
-    if wanted is None:
-        wanted = account.get("automountServiceAccountToken")
-    return wanted is not False
+def _should_mount_token(spec: Object, account: Object) -> bool:
+    automount = spec.get("automountServiceAccountToken")
+    if automount is None:
+        automount = account.get("automountServiceAccountToken")
+    return automount is not False
 
 
-def volume_name(namespace: str, account: str) -> str:
+def token_volume_name(namespace: str, account: str) -> str:
     """The token volume's name. It depends only on the account, so that the pods of one template have equal specs."""
     digest = hashlib.sha256(f"{namespace}/{account}".encode()).digest()
     return "kube-api-access-" + "".join(_ALPHABET[byte % len(_ALPHABET)] for byte in digest[:5])
@@ -53,7 +53,7 @@ def volume_name(namespace: str, account: str) -> str:
 
 def _mount_token(spec: Object, namespace: str, account: str) -> None:
     volumes = spec.get("volumes") or []
-    name = next((name for one in volumes if (name := one.get("name") or "").startswith("kube-api-access-")), "")
+    name = next((name for volume in volumes if (name := volume.get("name") or "").startswith("kube-api-access-")), "")
     needed = False
     for kind in ("initContainers", "containers"):
         containers = spec.get(kind)
@@ -66,11 +66,11 @@ def _mount_token(spec: Object, namespace: str, account: str) -> None:
                 finished.append(container)
                 continue
             needed = True
-            mount = {"name": name or volume_name(namespace, account), "readOnly": True, "mountPath": MOUNT_PATH}
+            mount = {"name": name or token_volume_name(namespace, account), "readOnly": True, "mountPath": MOUNT_PATH}
             finished.append(container | {"volumeMounts": [*mounts, mount]})
         spec[kind] = finished
     if needed and not name:
-        spec["volumes"] = [*volumes, token_volume(volume_name(namespace, account))]
+        spec["volumes"] = [*volumes, token_volume(token_volume_name(namespace, account))]
 
 
 def token_volume(name: str) -> Object:

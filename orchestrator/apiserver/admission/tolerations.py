@@ -11,19 +11,23 @@ TOLERATION_SECONDS = 300
 TAINTS = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 
 
-def tolerate(write: Write) -> None:
+def add_default_tolerations(write: Write) -> None:
     obj = write.new
     assert obj is not None
     spec = obj["spec"]
     tolerations = spec.get("tolerations") or []
-    added = [_toleration(taint) for taint in TAINTS if not any(_covers(one, taint) for one in tolerations)]
+    added = [
+        _build_default_toleration(taint)
+        for taint in TAINTS
+        if not any(_tolerates_taint(toleration, taint) for toleration in tolerations)
+    ]
     if added:
         spec["tolerations"] = [*tolerations, *added]
 
 
-def _covers(toleration: Object, taint: str) -> bool:
+def _tolerates_taint(toleration: Object, taint: str) -> bool:
     return toleration.get("key", "") in ("", taint) and toleration.get("effect", "") in ("", "NoExecute")
 
 
-def _toleration(taint: str) -> Object:
+def _build_default_toleration(taint: str) -> Object:
     return {"key": taint, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": TOLERATION_SECONDS}

@@ -1,9 +1,9 @@
 """API groups that other servers serve behind this one, registered by an APIService with a Service.
 
-``HttpDoor`` forwards their requests (``forwarding``) with the user's identity in headers, under the certificate of the
-front proxy. ``ApiServer`` keeps the list of these APIs: it asks each server for its resources from
-time to time (``checks``), which tells whether it is available, writes that into the APIService, and finds the address
-for a request (``servers``).
+``HttpServer`` forwards their requests (``forwarding``) with the user's identity in headers, under the certificate of
+the front proxy. ``ApiServer`` keeps the list of these APIs: it asks each server for its resources from time to time
+(``checks``), which tells whether it is available, writes that into the APIService, and finds the address for a request
+(``servers``).
 
 | module | contents |
 |---|---|
@@ -13,5 +13,5 @@ for a request (``servers``).
 | ``connections`` | TLS settings and headers of the requests to it |
 | ``checks`` | one request to a server for its resources |
 | ``servers`` | all aggregated APIs of an ``ApiServer`` |
-| ``forwarding`` | forwards a request of ``HttpDoor`` |
+| ``forwarding`` | forwards a request of ``HttpServer`` |
 """

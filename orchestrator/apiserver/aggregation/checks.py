@@ -8,19 +8,19 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
-from orchestrator.apiserver.admission.webhooks.client import reason_of
-from orchestrator.apiserver.admission.webhooks.endpoints import Endpoints
+from orchestrator.apiserver.admission.webhooks.client import describe_call_error
+from orchestrator.apiserver.admission.webhooks.endpoints import EndpointResolver
 from orchestrator.apiserver.admission.webhooks.refusals import CallFailed
-from orchestrator.apiserver.aggregation.connections import address_of, fetch
-from orchestrator.apiserver.aggregation.definition import ServedBy
-from orchestrator.apiserver.aggregation.discovery import ResourceList, resources_of
+from orchestrator.apiserver.aggregation.connections import fetch_as_user, format_server_url
+from orchestrator.apiserver.aggregation.definition import AggregatedServer
+from orchestrator.apiserver.aggregation.discovery import ResourceList, build_discovery_entries
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
 from orchestrator.client.protocol import Identity
 
 CHECKER = Identity("system:kube-aggregator", ("system:masters",))
 
 
-class Checked(NamedTuple):
+class AvailabilityResult(NamedTuple):
     """The result of an availability check. ``reason`` and ``message`` go into the APIService's condition
     ``Available``."""
 
@@ -30,38 +30,51 @@ class Checked(NamedTuple):
     resources: list[Object]
 
 
-async def check(server: ServedBy, service: Object | None, endpoints: Endpoints, proxy: FrontProxy | None) -> Checked:
+async def check_availability(
+    server: AggregatedServer, service: Object | None, endpoints: EndpointResolver, proxy: FrontProxy | None
+) -> AvailabilityResult:
     """Check whether an aggregated API server is available. ``service`` is its Service; None if that is missing."""
     import aiohttp
 
     place = f"service/{server.service} in {quote(server.namespace)}"
     if service is None:
-        return _missing("ServiceNotFound", f"{place} is not present")
-    ports = [each for each in service["spec"].get("ports") or () if each.get("port") == server.port]
+        return _build_unavailable_result("ServiceNotFound", f"{place} is not present")
+    ports = [
+        service_port for service_port in service["spec"].get("ports") or () if service_port.get("port") == server.port
+    ]
     if not ports and service["spec"].get("type") != "ExternalName":
-        return _missing("ServicePortError", f"{place} is not listening on port {server.port}")
+        return _build_unavailable_result("ServicePortError", f"{place} is not listening on port {server.port}")
     try:
-        host, port = await endpoints.one_of(server.namespace, server.service, server.port)
+        host, port = await endpoints.choose_endpoint(server.namespace, server.service, server.port)
     except CallFailed:
         name = quote(ports[0].get("name") or "")
-        return _missing("MissingEndpoints", f"endpointslices for {place} have no addresses with port name {name}")
-    url = f"{address_of((host, port))}{server.path}"
+        return _build_unavailable_result(
+            "MissingEndpoints", f"endpointslices for {place} have no addresses with port name {name}"
+        )
+    url = f"{format_server_url((host, port))}{server.path}"
     try:
-        return Checked(True, "Passed", "all checks passed", resources_of(await _fetch(server, (host, port), proxy)))
+        return AvailabilityResult(
+            True,
+            "Passed",
+            "all checks passed",
+            build_discovery_entries(await _fetch_resource_list(server, (host, port), proxy)),
+        )
     except CallFailed as failure:
         reason = failure.reason
     except (aiohttp.ClientError, OSError, ValueError) as error:
-        reason = f'Get "{url}": {reason_of(error)}'
-    endpoints.forget(server.namespace, server.service, server.port)
-    return _missing("FailedDiscoveryCheck", f"failing or missing response from {url}: {reason}")
+        reason = f'Get "{url}": {describe_call_error(error)}'
+    endpoints.invalidate(server.namespace, server.service, server.port)
+    return _build_unavailable_result("FailedDiscoveryCheck", f"failing or missing response from {url}: {reason}")
 
 
-def _missing(reason: str, message: str) -> Checked:
-    return Checked(False, reason, message, [])
+def _build_unavailable_result(reason: str, message: str) -> AvailabilityResult:
+    return AvailabilityResult(False, reason, message, [])
 
 
-async def _fetch(server: ServedBy, place: tuple[str, int], proxy: FrontProxy | None) -> ResourceList:
-    status, body = await fetch(server, place, server.path, CHECKER, proxy)
+async def _fetch_resource_list(
+    server: AggregatedServer, address: tuple[str, int], proxy: FrontProxy | None
+) -> ResourceList:
+    status, body = await fetch_as_user(server, address, server.path, CHECKER, proxy)
     if not 200 <= status < 300:
-        raise CallFailed(f"bad status from {address_of(place)}{server.path}: {status}")
+        raise CallFailed(f"bad status from {format_server_url(address)}{server.path}: {status}")
     return msgspec.json.decode(body, type=ResourceList)

@@ -13,9 +13,9 @@ from multidict import CIMultiDict
 
 from orchestrator.apiserver.admission.webhooks.client import new_tls_context
 from orchestrator.apiserver.admission.webhooks.refusals import CallFailed
-from orchestrator.apiserver.aggregation.definition import ServedBy
+from orchestrator.apiserver.aggregation.definition import AggregatedServer
 from orchestrator.apiserver.aggregation.front_proxy import EXTRA, GROUP, UID, USER, FrontProxy
-from orchestrator.apiserver.self_issued import trust
+from orchestrator.apiserver.self_issued import trust_self_issued
 from orchestrator.client.protocol import Identity
 
 if TYPE_CHECKING:
@@ -25,20 +25,20 @@ if TYPE_CHECKING:
 TOKEN_CHARACTERS = "!#$&'*+^`|"
 """The characters of a header's name (RFC 9110, section 5.6.2) that ``quote`` would escape."""
 MAX_CONTEXTS = 256
-ANSWER_SECONDS = 5.0
+RESPONSE_SECONDS = 5.0
 MAX_DOCUMENT_BYTES = 16 * 1024 * 1024
 
 
-def with_identity(headers: CIMultiDict[str], who: Identity) -> CIMultiDict[str]:
+def set_identity_headers(headers: CIMultiDict[str], identity: Identity) -> CIMultiDict[str]:
     """Replaces any ``X-Remote-`` headers that the client sent with the identity of the authenticated user."""
     for name in {name for name in headers if name.lower().startswith("x-remote-")}:
         headers.popall(name)
-    headers.add(USER, who.user)
-    if who.uid:
-        headers.add(UID, who.uid)
-    for group in who.groups:
+    headers.add(USER, identity.user)
+    if identity.uid:
+        headers.add(UID, identity.uid)
+    for group in identity.groups:
         headers.add(GROUP, group)
-    for key, values in who.extra.items():
+    for key, values in identity.extra.items():
         for value in values:
             headers.add(EXTRA + quote(key, TOKEN_CHARACTERS), value)
     return headers
@@ -59,17 +59,17 @@ def tls_context(authorities: bytes, insecure: bool, proxy: FrontProxy | None) ->
     return context
 
 
-def address_of(place: tuple[str, int]) -> str:
+def format_server_url(address: tuple[str, int]) -> str:
     """The URL of a server at a host and port."""
-    host, port = place
+    host, port = address
     return f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
 
 
-async def fetch(
-    server: ServedBy,
-    place: tuple[str, int],
+async def fetch_as_user(
+    server: AggregatedServer,
+    address: tuple[str, int],
     path: str,
-    who: Identity,
+    identity: Identity,
     proxy: FrontProxy | None,
     *,
     query: Mapping[str, str] | None = None,
@@ -78,20 +78,20 @@ async def fetch(
     import aiohttp
     from yarl import URL
 
-    headers = with_identity(CIMultiDict({"Accept": "application/json"}), who)
-    url = URL(address_of(place) + path, encoded=True).with_query(query)
+    headers = set_identity_headers(CIMultiDict({"Accept": "application/json"}), identity)
+    url = URL(format_server_url(address) + path, encoded=True).with_query(query)
     tls = tls_context(server.authorities, server.insecure, proxy)
     options: dict[str, Any] = {"headers": headers, "ssl": tls, "server_hostname": server.host}
-    async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=ANSWER_SECONDS)) as session:
+    async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=RESPONSE_SECONDS)) as session:
         try:
-            return await _get(session, url, options)
-        except aiohttp.ClientConnectorCertificateError as fault:
-            if not await trust(tls, server.authorities, place, server.host, fault.certificate_error):
+            return await _get_and_read(session, url, options)
+        except aiohttp.ClientConnectorCertificateError as error:
+            if not await trust_self_issued(tls, server.authorities, address, server.host, error.certificate_error):
                 raise
-            return await _get(session, url, options)
+            return await _get_and_read(session, url, options)
 
 
-async def _get(session: aiohttp.ClientSession, url: URL, options: Mapping[str, Any]) -> tuple[int, bytes]:
+async def _get_and_read(session: aiohttp.ClientSession, url: URL, options: Mapping[str, Any]) -> tuple[int, bytes]:
     async with session.get(url, allow_redirects=False, **options) as response:
         body = bytearray()
         async for chunk in response.content.iter_any():

@@ -1,4 +1,4 @@
-"""Aggregated APIs as their APIServices define them, and as ``HttpDoor`` knows them. Pure."""
+"""Aggregated APIs as their APIServices define them, and as ``HttpServer`` knows them. Pure."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from orchestrator.apimachinery.encoded import Object
 DEFAULT_PORT = 443
 
 
-class ServedBy(msgspec.Struct, frozen=True, array_like=True):
+class AggregatedServer(msgspec.Struct, frozen=True, array_like=True):
     """The server of a group version: a port of a Service.
 
     ``authorities``: the CA certificates as PEM; empty: those of this machine.
@@ -49,13 +49,13 @@ class AggregatedApi(msgspec.Struct, frozen=True, array_like=True):
     resources: list[dict[str, Any]]
 
 
-def server_of(api_service: Object) -> ServedBy | None:
+def server_of(api_service: Object) -> AggregatedServer | None:
     """The server of an APIService; None if this API server serves the group version itself."""
     spec = api_service.get("spec") or {}
     service = spec.get("service")
     if not service or not spec.get("group"):
         return None
-    return ServedBy(
+    return AggregatedServer(
         name=api_service["metadata"]["name"],
         group=spec["group"],
         version=spec["version"],

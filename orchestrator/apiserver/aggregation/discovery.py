@@ -8,13 +8,13 @@ from typing import Any
 import msgspec
 
 from orchestrator.api.apiregistration import CUSTOM_PRIORITY, GROUP_PRIORITIES
-from orchestrator.api.discovery import version_order
+from orchestrator.api.discovery import version_sort_key
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.aggregation.definition import AggregatedApi
 
 
-class Listed(msgspec.Struct, rename="camel"):
-    """An ``APIResource``."""
+class ApiResource(msgspec.Struct, rename="camel"):
+    """One entry of an ``APIResourceList``."""
 
     name: str
     kind: str
@@ -31,62 +31,67 @@ class ResourceList(msgspec.Struct, rename="camel"):
     """The ``APIResourceList`` that a server returns."""
 
     group_version: str
-    resources: list[Listed] | None = None
+    resources: list[ApiResource] | None = None
 
 
-def resources_of(listed: ResourceList) -> list[Object]:
+def build_discovery_entries(resource_list: ResourceList) -> list[Object]:
     """Converts an ``APIResourceList`` to entries for aggregated discovery. If only a subresource is listed, its parent
     resource gets an entry without verbs."""
-    group, _, version = listed.group_version.rpartition("/")
-    found: dict[str, Object] = {}
-    for each in listed.resources or ():
-        kind = {"group": each.group or group, "version": each.version or version, "kind": each.kind}
-        scope = "Namespaced" if each.namespaced else "Cluster"
-        name, _, below = each.name.partition("/")
-        verbs = each.verbs or []
-        entry = found.setdefault(
+    group, _, version = resource_list.group_version.rpartition("/")
+    entries: dict[str, Object] = {}
+    for resource in resource_list.resources or ():
+        kind = {"group": resource.group or group, "version": resource.version or version, "kind": resource.kind}
+        scope = "Namespaced" if resource.namespaced else "Cluster"
+        name, _, subresource = resource.name.partition("/")
+        verbs = resource.verbs or []
+        entry = entries.setdefault(
             name, {"resource": name, "responseKind": {}, "scope": scope, "singularResource": "", "verbs": []}
         )
-        if below:
-            entry.setdefault("subresources", []).append({"subresource": below, "responseKind": kind, "verbs": verbs})
+        if subresource:
+            entry.setdefault("subresources", []).append(
+                {"subresource": subresource, "responseKind": kind, "verbs": verbs}
+            )
             continue
-        entry.update(responseKind=kind, scope=scope, singularResource=each.singular_name, verbs=verbs)
-        names = {"shortNames": each.short_names, "categories": each.categories}
+        entry.update(responseKind=kind, scope=scope, singularResource=resource.singular_name, verbs=verbs)
+        names = {"shortNames": resource.short_names, "categories": resource.categories}
         entry.update({key: value for key, value in names.items() if value})
-    return list(found.values())
+    return list(entries.values())
 
 
-def with_groups(groups: Iterable[Object], apis: Collection[AggregatedApi]) -> list[Object]:
+def merge_api_groups(groups: Iterable[Object], apis: Collection[AggregatedApi]) -> list[Object]:
     """Adds the available aggregated APIs to the groups of an ``APIGroupList``."""
-    named = {group["name"]: group for group in groups}
+    groups_by_name = {group["name"]: group for group in groups}
     for api in apis:
         if api.available:
             entry = {"groupVersion": f"{api.group}/{api.version}", "version": api.version}
-            versions = _with_version(named.get(api.group, {}).get("versions") or (), entry)
-            named[api.group] = {"name": api.group, "versions": versions, "preferredVersion": versions[0]}
-    return _in_order(named.values(), apis, lambda group: str(group["name"]))
+            versions = _replace_version(groups_by_name.get(api.group, {}).get("versions") or (), entry)
+            groups_by_name[api.group] = {"name": api.group, "versions": versions, "preferredVersion": versions[0]}
+    return _sort_by_priority(groups_by_name.values(), apis, lambda group: str(group["name"]))
 
 
-def with_items(items: Iterable[Object], apis: Collection[AggregatedApi]) -> list[Object]:
+def merge_discovery_items(items: Iterable[Object], apis: Collection[AggregatedApi]) -> list[Object]:
     """The items of an ``APIGroupDiscoveryList`` with the aggregated groups. Groups whose server does not answer are
     marked as stale."""
-    named = {item["metadata"]["name"]: item for item in items}
+    items_by_name = {item["metadata"]["name"]: item for item in items}
     for api in apis:
         freshness = "Current" if api.available else "Stale"
         entry = {"version": api.version, "resources": api.resources, "freshness": freshness}
-        held = named.get(api.group) or {"metadata": {"name": api.group, "creationTimestamp": None}, "versions": ()}
-        named[api.group] = {**held, "versions": _with_version(held["versions"], entry)}
-    return _in_order(named.values(), apis, lambda item: str(item["metadata"]["name"]))
+        existing = items_by_name.get(api.group) or {
+            "metadata": {"name": api.group, "creationTimestamp": None},
+            "versions": (),
+        }
+        items_by_name[api.group] = {**existing, "versions": _replace_version(existing["versions"], entry)}
+    return _sort_by_priority(items_by_name.values(), apis, lambda item: str(item["metadata"]["name"]))
 
 
-def _with_version(versions: Iterable[Object], entry: Object) -> list[Object]:
-    kept = [each for each in versions if each["version"] != entry["version"]]
-    return sorted([*kept, entry], key=lambda each: version_order(each["version"]))
+def _replace_version(versions: Iterable[Object], entry: Object) -> list[Object]:
+    others = [version for version in versions if version["version"] != entry["version"]]
+    return sorted([*others, entry], key=lambda version: version_sort_key(version["version"]))
 
 
-def _in_order(found: Iterable[Any], apis: Iterable[AggregatedApi], name_of: Callable[[Any], str]) -> list[Any]:
+def _sort_by_priority(groups: Iterable[Any], apis: Iterable[AggregatedApi], name_of: Callable[[Any], str]) -> list[Any]:
     """Sort the groups by descending priority; groups of equal priority keep their order."""
     priorities = dict(GROUP_PRIORITIES)
     for api in apis:
         priorities[api.group] = max(api.priority, priorities.get(api.group, 0))
-    return sorted(found, key=lambda each: -priorities.get(name_of(each), CUSTOM_PRIORITY))
+    return sorted(groups, key=lambda group: -priorities.get(name_of(group), CUSTOM_PRIORITY))

@@ -1,4 +1,4 @@
-"""Forwards a request of ``HttpDoor`` to the server of an aggregated API, with the identity of the user."""
+"""Forwards a request of ``HttpServer`` to the server of an aggregated API, with the identity of the user."""
 
 from __future__ import annotations
 
@@ -8,18 +8,18 @@ from yarl import URL
 from actors import Actor
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.admission.webhooks.refusals import CallFailed
-from orchestrator.apiserver.aggregation.connections import tls_context, with_identity
+from orchestrator.apiserver.aggregation.connections import set_identity_headers, tls_context
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
 from orchestrator.apiserver.door_messages import FoundServer
 from orchestrator.apiserver.http.paths import NAMESPACE_SUBRESOURCES
-from orchestrator.apiserver.streaming.forward import relay
+from orchestrator.apiserver.streaming.forward import relay_request
 from orchestrator.apiserver.streaming.headers import request_headers
 from orchestrator.client.protocol import Identity, Target
 
 VERBS = {"POST": "create", "PUT": "update", "PATCH": "patch"}
 
 
-def target_of(path: str) -> Target | None:
+def parse_aggregated_target(path: str) -> Target | None:
     """The group version of a path below ``/apis/`` or ``/openapi/v3/apis/``, with the resource if it names one."""
     root, *parts = [part for part in path.split("/") if part] or [""]
     if root == "openapi" and parts[:2] == ["v3", "apis"] and len(parts) == 4:
@@ -45,17 +45,20 @@ def verb_of(method: str, target: Target, *, watch: bool) -> str:
     return VERBS.get(method, "")
 
 
-async def forward_to(
-    actor: Actor, request: web.BaseRequest, who: Identity, found: FoundServer, proxy: FrontProxy | None
+async def forward_to_aggregated_server(
+    actor: Actor, request: web.BaseRequest, identity: Identity, location: FoundServer, proxy: FrontProxy | None
 ) -> web.StreamResponse:
-    """Raises ServiceUnavailable if the server cannot be reached."""
-    server = found.server
+    """Forwards a request to an aggregated API server and relays the response. Raises ServiceUnavailable if the server
+    cannot be reached."""
+    server = location.server
     assert server is not None
-    host = f"[{found.host}]" if ":" in found.host else found.host
-    url = URL(f"https://{host}:{found.port}{request.rel_url.raw_path_qs}", encoded=True)
-    headers = with_identity(request_headers(request.headers, request.remote or "", {"Host": server.host}), who)
+    host = f"[{location.host}]" if ":" in location.host else location.host
+    url = URL(f"https://{host}:{location.port}{request.rel_url.raw_path_qs}", encoded=True)
+    headers = set_identity_headers(
+        request_headers(request.headers, request.remote or "", {"Host": server.host}), identity
+    )
     try:
         tls = tls_context(server.authorities, server.insecure, proxy)
     except CallFailed as failure:
         raise errors.internal(failure.reason) from failure
-    return await relay(actor, request, url, headers, None, tls=tls, server_name=server.host)
+    return await relay_request(actor, request, url, headers, None, tls=tls, server_name=server.host)

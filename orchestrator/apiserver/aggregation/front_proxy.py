@@ -19,14 +19,15 @@ CERTIFICATE = re.compile("-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE----
 
 @dataclass(frozen=True, slots=True)
 class FrontProxy:
-    """``authority``: the CA certificate. ``certificate`` and ``key``: those of this client. All as PEM."""
+    """The credentials of the front proxy, as PEM. ``authority`` is the CA certificate; ``certificate`` and ``key`` are
+    those of this client."""
 
     authority: str
     certificate: bytes
     key: bytes = field(repr=False)
 
 
-def configuration(client_ca: str, proxy: FrontProxy | None) -> dict[str, str]:
+def build_auth_config_data(client_ca: str, proxy: FrontProxy | None) -> dict[str, str]:
     """The data of the ConfigMap that tells other API servers whom to trust."""
     data = {"client-ca-file": client_ca} if client_ca else {}
     if proxy is None:
@@ -41,13 +42,16 @@ def configuration(client_ca: str, proxy: FrontProxy | None) -> dict[str, str]:
     }
 
 
-def merged(held: Object, wanted: dict[str, str]) -> Object | None:
-    """Merges the data ``wanted`` into the ConfigMap ``held``, keeping its existing CAs; None if nothing changes."""
-    data = dict(held.get("data") or {})
+def merge_auth_config(config_map: Object, wanted: dict[str, str]) -> Object | None:
+    """Merges the data ``wanted`` into the ConfigMap ``config_map``, keeping its existing CAs; None if nothing
+    changes."""
+    data = dict(config_map.get("data") or {})
     for name, text in wanted.items():
         before = data.get(name, "")
         if name in AUTHORITIES:
-            data[name] = before + "".join(one for one in CERTIFICATE.findall(text) if one.strip() not in before)
+            data[name] = before + "".join(
+                certificate for certificate in CERTIFICATE.findall(text) if certificate.strip() not in before
+            )
         else:
             data[name] = text
-    return None if data == held.get("data") else {**held, "data": data}
+    return None if data == config_map.get("data") else {**config_map, "data": data}

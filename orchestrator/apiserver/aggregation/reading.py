@@ -1,4 +1,4 @@
-"""Reads documents of aggregated APIs for components of the cluster, as the HTTPS door does for clients."""
+"""Reads documents of aggregated APIs for components of the cluster, as the HTTPS server does for clients."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ import orjson
 from actors import Clock, Ref
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.admission.webhooks.client import reason_of
+from orchestrator.apiserver.admission.webhooks.client import describe_call_error
 from orchestrator.apiserver.admission.webhooks.refusals import CallFailed
-from orchestrator.apiserver.aggregation.connections import fetch
+from orchestrator.apiserver.aggregation.connections import fetch_as_user
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
 from orchestrator.apiserver.door_messages import FindServer, FoundServer, ServerRequest
 from orchestrator.client.protocol import Identity, Target
@@ -21,32 +21,34 @@ from orchestrator.client.protocol import Identity, Target
 READ_SECONDS = 10.0
 
 
-async def read(
+async def read_aggregated_document(
     api: Ref[ServerRequest],
-    who: Identity,
+    identity: Identity,
     proxy: FrontProxy | None,
     clock: Clock,
     target: Target,
     query: Mapping[str, str],
 ) -> Object:
-    """The document at ``target``. ``api`` authorizes ``who`` and knows the servers. Raises ``StatusError``."""
+    """The document at ``target``. ``api`` authorizes ``identity`` and knows the servers. Raises ``StatusError``."""
     import aiohttp
 
-    found: FoundServer = await api.ask(FindServer(who, "get" if target.name else "list", target), READ_SECONDS)
-    if found.status is not None:
-        raise errors.from_status(found.status)
-    assert found.server is not None
+    location: FoundServer = await api.ask(FindServer(identity, "get" if target.name else "list", target), READ_SECONDS)
+    if location.status is not None:
+        raise errors.from_status(location.status)
+    assert location.server is not None
     path = path_of(target)
     # A virtual clock must not advance while a server, which runs in real time, answers.
     outside: Callable[[], AbstractContextManager[None]] = getattr(clock, "outside", nullcontext)
     try:
         with outside():
-            status, body = await fetch(found.server, (found.host, found.port), path, who, proxy, query=query)
+            status, body = await fetch_as_user(
+                location.server, (location.host, location.port), path, identity, proxy, query=query
+            )
         document = orjson.loads(body)
     except CallFailed as failure:
         raise errors.service_unavailable(f"{path}: {failure.reason}") from failure
     except (aiohttp.ClientError, OSError) as error:
-        raise errors.service_unavailable(f"{path}: {reason_of(error)}") from error
+        raise errors.service_unavailable(f"{path}: {describe_call_error(error)}") from error
     except ValueError as error:
         raise errors.service_unavailable(f"{path}: the response with code {status} is not JSON") from error
     if not 200 <= status < 300:

@@ -16,17 +16,17 @@ from orchestrator.api.apiregistration import GROUP
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
-from orchestrator.apiserver.admission.webhooks.endpoints import Endpoints
+from orchestrator.apiserver.admission.webhooks.endpoints import EndpointResolver
 from orchestrator.apiserver.admission.webhooks.refusals import CallFailed
-from orchestrator.apiserver.aggregation.checks import CHECKER, Checked, check
-from orchestrator.apiserver.aggregation.definition import AggregatedApi, ServedBy, server_of
+from orchestrator.apiserver.aggregation.checks import CHECKER, AvailabilityResult, check_availability
+from orchestrator.apiserver.aggregation.definition import AggregatedApi, AggregatedServer, server_of
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
 from orchestrator.apiserver.authorizer import Authorizer
 from orchestrator.apiserver.door_messages import FindServer, FoundServer
 from orchestrator.apiserver.keys import object_key, split_key
-from orchestrator.apiserver.mirror import Mirror
-from orchestrator.apiserver.rbac import Attributes
-from orchestrator.apiserver.storage import Storage
+from orchestrator.apiserver.mirror import ObjectMirror
+from orchestrator.apiserver.rbac import RequestAttributes
+from orchestrator.apiserver.storage import StoreClient
 from orchestrator.client.kinds import APISERVICES
 from orchestrator.client.protocol import ApiRequest, Request, Response
 from orchestrator.client.requests import patch
@@ -39,7 +39,7 @@ UNAVAILABLE = "service unavailable"
 Submit = Callable[[ApiRequest], Awaitable[Response]]
 
 
-class Servers:
+class AggregatedServerRegistry:
     """Tracks the aggregated API servers of one ``ApiServer``.
 
     ``changed`` is called when the discovery documents change. ``submit`` serves an API request.
@@ -48,8 +48,8 @@ class Servers:
     def __init__(
         self,
         context: Context,
-        storage: Storage,
-        mirror: Mirror,
+        storage: StoreClient,
+        mirror: ObjectMirror,
         authorizer: Authorizer,
         proxy: FrontProxy | None,
         *,
@@ -62,86 +62,86 @@ class Servers:
         self._proxy = proxy
         self._changed = changed
         self._submit = submit
-        self._endpoints = Endpoints(storage, mirror, context.clock, context.random)
+        self._endpoints = EndpointResolver(storage, mirror, context.clock, context.random)
         self._outside: Callable[[], AbstractContextManager[None]] = getattr(context.clock, "outside", nullcontext)
         """Keeps a virtual clock from advancing while a server, which runs in real time, answers."""
-        self._servers: dict[str, tuple[ServedBy, asyncio.Task[Any]]] = {}
+        self._servers: dict[str, tuple[AggregatedServer, asyncio.Task[Any]]] = {}
         """The server of each APIService, by the APIService's name, with the task that checks the server."""
-        self._checked: dict[str, Checked] = {}
-        mirror.listen(GROUP, "apiservices", self._listen)
+        self._check_results: dict[str, AvailabilityResult] = {}
+        mirror.listen(GROUP, "apiservices", self._on_api_service_changed)
 
-    def apis(self) -> list[AggregatedApi]:
-        found = []
+    def list_apis(self) -> list[AggregatedApi]:
+        apis = []
         for name, (server, _) in self._servers.items():
-            last = self._checked.get(name)
+            last = self._check_results.get(name)
             available, resources = (last.available, last.resources) if last else (False, [])
-            found.append(AggregatedApi(server.group, server.version, server.priority, available, resources))
-        return found
+            apis.append(AggregatedApi(server.group, server.version, server.priority, available, resources))
+        return apis
 
-    async def find(self, message: FindServer) -> FoundServer:
+    async def find_server(self, message: FindServer) -> FoundServer:
         """The address of a server. The reply has a Status if the request is forbidden or the server unavailable."""
         target = message.target
         place = (target.resource, target.subresource, target.namespace, target.name)
-        asked = Attributes(message.verb, target.group, target.version, *place)
+        attributes = RequestAttributes(message.verb, target.group, target.version, *place)
         if target.resource:
             try:
-                await self._authorizer.demand(message.identity, asked)
+                await self._authorizer.require_allowed(message.identity, attributes)
             except errors.StatusError as refused:
                 return FoundServer(status=refused.status)
         name = f"{target.version}.{target.group}"
-        last = self._checked.get(name)
+        last = self._check_results.get(name)
         if last is None or not last.available or name not in self._servers:
             return FoundServer(status=errors.service_unavailable(UNAVAILABLE).status)
         server = self._servers[name][0]
         try:
-            host, port = await self._endpoints.one_of(server.namespace, server.service, server.port)
+            host, port = await self._endpoints.choose_endpoint(server.namespace, server.service, server.port)
         except CallFailed:
             return FoundServer(status=errors.service_unavailable(UNAVAILABLE).status)
         return FoundServer(host, port, server)
 
-    def _listen(self, key: str, before: Object | None, after: Object | None) -> None:
+    def _on_api_service_changed(self, key: str, before: Object | None, after: Object | None) -> None:
         name = split_key(key)[3]
         server = server_of(after) if after is not None else None
-        known = self._servers.get(name)
-        if server == (known and known[0]):
+        tracked = self._servers.get(name)
+        if server == (tracked and tracked[0]):
             return
-        if known is not None:
-            known[1].cancel()
+        if tracked is not None:
+            tracked[1].cancel()
             del self._servers[name]
-            self._checked.pop(name, None)
+            self._check_results.pop(name, None)
         if server is not None:
-            task = self._context.task(self._keep_checking(server), f"checks of {name}")
+            task = self._context.task(self._check_periodically(server), f"checks of {name}")
             self._servers[name] = (server, task)
         self._changed()
 
-    async def _keep_checking(self, server: ServedBy) -> None:
+    async def _check_periodically(self, server: AggregatedServer) -> None:
         while True:
             service = self._mirror.get(object_key("", "services", server.namespace, server.service))
             with self._outside():
-                found = await check(server, service, self._endpoints, self._proxy)
-            if found != self._checked.get(server.name):
-                self._checked[server.name] = found
+                result = await check_availability(server, service, self._endpoints, self._proxy)
+            if result != self._check_results.get(server.name):
+                self._check_results[server.name] = result
                 self._changed()
-            await self._report(server, found)
-            await self._context.clock.sleep(RECHECK_SECONDS if found.available else RETRY_SECONDS)
+            await self._write_available_condition(server, result)
+            await self._context.clock.sleep(RECHECK_SECONDS if result.available else RETRY_SECONDS)
 
-    async def _report(self, server: ServedBy, found: Checked) -> None:
+    async def _write_available_condition(self, server: AggregatedServer, result: AvailabilityResult) -> None:
         """Write the condition ``Available`` into the APIService, unless it says so already."""
-        held = self._mirror.get(object_key(GROUP, "apiservices", "", server.name)) or {}
-        conditions = (held.get("status") or {}).get("conditions") or ()
-        last: Object = next((each for each in conditions if each["type"] == "Available"), {})
-        status = "True" if found.available else "False"
-        if (last.get("status"), last.get("reason"), last.get("message")) == (status, found.reason, found.message):
+        api_service = self._mirror.get(object_key(GROUP, "apiservices", "", server.name)) or {}
+        conditions = (api_service.get("status") or {}).get("conditions") or ()
+        last: Object = next((entry for entry in conditions if entry["type"] == "Available"), {})
+        status = "True" if result.available else "False"
+        if (last.get("status"), last.get("reason"), last.get("message")) == (status, result.reason, result.message):
             return
         since = last.get("lastTransitionTime") if last.get("status") == status else None
         condition = {
             "type": "Available",
             "status": status,
             "lastTransitionTime": since or rfc3339(self._context.clock.time()),
-            "reason": found.reason,
-            "message": found.message,
+            "reason": result.reason,
+            "message": result.message,
         }
-        others = [each for each in conditions if each["type"] != "Available"]
+        others = [entry for entry in conditions if entry["type"] != "Available"]
         request: Request = patch(
             APISERVICES, server.name, "", {"status": {"conditions": [*others, condition]}}, subresource="status"
         )

@@ -4,7 +4,7 @@
 |---|---|
 | ``policy`` | which requests are recorded, and how much of them |
 | ``event`` | one request and its events |
-| ``audit`` | follows requests from their arrival to their answer |
+| ``audit`` | follows requests from their arrival to their response |
 | ``log`` | writes the file in a thread, and rotates it |
 | ``webhook`` | sends the events to a service, in batches |
 

@@ -1,4 +1,4 @@
-"""Follows the requests of a server from their arrival to their answer, and writes their events."""
+"""Follows the requests of a server from their arrival to their response, and writes their events."""
 
 from __future__ import annotations
 
@@ -7,19 +7,19 @@ from collections.abc import Callable, Sequence
 from urllib.parse import urlencode
 
 from actors import Context
-from orchestrator.api.custom.catalog import Catalog
-from orchestrator.apiserver.audit.event import Outcome, Record, line
-from orchestrator.apiserver.audit.log import AuditLog, Line
-from orchestrator.apiserver.audit.policy import Level
+from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.apiserver.audit.event import AuditOutcome, AuditRecord, make_event_encoder
+from orchestrator.apiserver.audit.log import AuditLog, EventEncoder
+from orchestrator.apiserver.audit.policy import AuditLevel
 from orchestrator.apiserver.audit.settings import AuditSettings
 from orchestrator.apiserver.audit.stages import COMPLETE, RECEIVED, STARTED
 from orchestrator.apiserver.audit.webhook import AuditWebhook
 from orchestrator.apiserver.authorizer import Authorizer, attributes_of, attributes_of_target
-from orchestrator.apiserver.door_messages import Report
-from orchestrator.apiserver.outbound import Outbound
-from orchestrator.apiserver.rbac import Attributes
+from orchestrator.apiserver.door_messages import ReportAuditStage
+from orchestrator.apiserver.outbound import OutboundClient
+from orchestrator.apiserver.rbac import RequestAttributes
 from orchestrator.apiserver.writes.write import Write
-from orchestrator.client.protocol import Batch, Identity, Origin, Request, Response, Verb
+from orchestrator.client.protocol import Batch, Identity, Request, RequestOrigin, Response, Verb
 
 COMPONENT = "podium"
 """The user agent of components in the cluster's own processes."""
@@ -27,7 +27,7 @@ DECISION = "authorization.k8s.io/decision"
 REASON = "authorization.k8s.io/reason"
 
 
-class Audit:
+class RequestAuditor:
     """The audit logging of one server. ``context`` belongs to the server's actor; ``outbound`` calls the audit
     webhook."""
 
@@ -35,10 +35,10 @@ class Audit:
         self,
         settings: AuditSettings,
         context: Context,
-        kinds: Catalog,
+        kinds: ResourceCatalog,
         authorizer: Authorizer,
         new_id: Callable[[], str],
-        outbound: Outbound,
+        outbound: OutboundClient,
     ) -> None:
         self._policy = settings.policy
         self._clock = context.clock
@@ -47,7 +47,9 @@ class Audit:
         self._new_id = new_id
         self._log = AuditLog(settings.log, context.clock.time) if settings.log else None
         self._webhook = AuditWebhook(settings.webhook, outbound, context) if settings.webhook else None
-        self._sinks: tuple[Callable[[Line], None], ...] = tuple(sink.put for sink in (self._log, self._webhook) if sink)
+        self._sinks: tuple[Callable[[EventEncoder], None], ...] = tuple(
+            sink.put for sink in (self._log, self._webhook) if sink
+        )
 
     async def close(self) -> None:
         """Flush the buffered events to the log and the webhook."""
@@ -58,43 +60,45 @@ class Audit:
 
     # Requests to the server
 
-    def begin(self, batches: Sequence[Batch], origin: Origin | None) -> list[Record | None]:
+    def begin_records(self, batches: Sequence[Batch], origin: RequestOrigin | None) -> list[AuditRecord | None]:
         """Start an audit record for each request; None where the policy records nothing. ``origin`` is the source of an
         HTTPS request."""
-        return [self._begin(batch.identity, request, origin) for batch in batches for request in batch.requests]
+        return [self._begin_record(batch.identity, request, origin) for batch in batches for request in batch.requests]
 
-    def _begin(self, who: Identity, request: Request, origin: Origin | None) -> Record | None:
-        asked = attributes_of(request)
-        caller = who if origin is None else origin.impersonator or who
-        wanted = self._policy.decide(caller, asked)
-        if wanted.level == Level.None_:
+    def _begin_record(self, identity: Identity, request: Request, origin: RequestOrigin | None) -> AuditRecord | None:
+        attributes = attributes_of(request)
+        caller = identity if origin is None else origin.impersonator or identity
+        decision = self._policy.decide(caller, attributes)
+        if decision.level == AuditLevel.None_:
             return None
-        origin = origin or Origin(self._new_id(), _uri(request), agent=COMPONENT, received=self._clock.time())
-        record = Record(wanted, who, asked, origin, request.body, {})
-        self._put(record, RECEIVED)
+        origin = origin or RequestOrigin(
+            self._new_id(), _build_request_uri(request), agent=COMPONENT, received=self._clock.time()
+        )
+        record = AuditRecord(decision, identity, attributes, origin, request.body, {})
+        self._emit_event(record, RECEIVED)
         return record
 
-    def finish(self, records: Sequence[Record | None], responses: Sequence[Response]) -> None:
+    def finish_records(self, records: Sequence[AuditRecord | None], responses: Sequence[Response]) -> None:
         for record, response in zip(records, responses, strict=True):
             if record is not None:
-                self._decided(record, record.who)
+                self._annotate_authorization(record, record.who)
                 stage = STARTED if record.asked.verb == Verb.WATCH else COMPLETE
-                self._put(record, stage, self._outcome(record, response))
+                self._emit_event(record, stage, self._build_outcome(record, response))
 
-    def _outcome(self, record: Record, response: Response) -> Outcome:
-        asked = record.asked
-        resource = self._kinds.resource(asked.group, asked.version, asked.resource)
+    def _build_outcome(self, record: AuditRecord, response: Response) -> AuditOutcome:
+        attributes = record.asked
+        resource = self._kinds.resource(attributes.group, attributes.version, attributes.resource)
         if resource is None:
-            return Outcome(response.code, response=response)
-        return Outcome(response.code, None, response, resource.kind, resource.api_version)
+            return AuditOutcome(response.code, response=response)
+        return AuditOutcome(response.code, None, response, resource.kind, resource.api_version)
 
-    def _decided(self, record: Record, who: Identity | None) -> None:
+    def _annotate_authorization(self, record: AuditRecord, identity: Identity | None) -> None:
         """Note why the request was allowed or forbidden."""
-        if who is None:
+        if identity is None:
             return
-        reason = self._authorizer.allows(who, record.asked)
-        against = self._authorizer.reason_against(who, record.asked) if reason is None else reason
-        record.annotations |= {DECISION: "forbid" if reason is None else "allow", REASON: against}
+        reason = self._authorizer.allows(identity, record.asked)
+        reason_text = self._authorizer.get_denial_reason(identity, record.asked) if reason is None else reason
+        record.annotations |= {DECISION: "forbid" if reason is None else "allow", REASON: reason_text}
 
     @staticmethod
     def annotate(write: Write, response: Response | None = None) -> None:
@@ -105,30 +109,32 @@ class Audit:
 
     # Requests that the HTTPS front end answers
 
-    def report(self, message: Report) -> None:
+    def record_reported_stage(self, message: ReportAuditStage) -> None:
         """Record a stage of an HTTPS request that did not reach this server: a request for a non-resource path or a
         stream, or one that the front end refused."""
         target = message.target
-        asked = attributes_of_target(message.verb, target) if target else Attributes(message.verb, path=message.path)
-        who = message.identity
-        wanted = self._policy.decide(message.origin.impersonator or who, asked)
-        if wanted.level == Level.None_:
+        attributes = (
+            attributes_of_target(message.verb, target) if target else RequestAttributes(message.verb, path=message.path)
+        )
+        identity = message.identity
+        decision = self._policy.decide(message.origin.impersonator or identity, attributes)
+        if decision.level == AuditLevel.None_:
             return
-        record = Record(wanted, who, asked, message.origin, b"", {})
+        record = AuditRecord(decision, identity, attributes, message.origin, b"", {})
         if message.stage == RECEIVED:
-            self._put(record, RECEIVED)
+            self._emit_event(record, RECEIVED)
             return
-        self._decided(record, who)
-        self._put(record, message.stage, Outcome(message.code, message.status))
+        self._annotate_authorization(record, identity)
+        self._emit_event(record, message.stage, AuditOutcome(message.code, message.status))
 
-    def _put(self, record: Record, stage: str, outcome: Outcome | None = None) -> None:
+    def _emit_event(self, record: AuditRecord, stage: str, outcome: AuditOutcome | None = None) -> None:
         if stage not in record.wanted.omitted:
-            event = line(record, stage, self._clock.time(), outcome)
+            event = make_event_encoder(record, stage, self._clock.time(), outcome)
             for put in self._sinks:
                 put(event)
 
 
-def _uri(request: Request) -> str:
+def _build_request_uri(request: Request) -> str:
     """The HTTP URI that is equivalent to the request."""
     target, options = request.target, request.options
     parts = ["apis", target.group, target.version] if target.group else ["api", target.version]

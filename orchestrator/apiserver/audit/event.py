@@ -9,30 +9,30 @@ from typing import Any
 import msgspec
 import orjson
 
-from orchestrator.apimachinery.encoded import Encoded, Object, decode_part
-from orchestrator.apiserver.audit.log import Line
-from orchestrator.apiserver.audit.policy import Level, Recorded
-from orchestrator.apiserver.rbac import Attributes
-from orchestrator.client.protocol import Identity, Origin, Response
+from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
+from orchestrator.apiserver.audit.log import EventEncoder
+from orchestrator.apiserver.audit.policy import AuditDecision, AuditLevel
+from orchestrator.apiserver.rbac import RequestAttributes
+from orchestrator.client.protocol import Identity, RequestOrigin, Response
 
 MAX_AGENT = 1024
 """The most characters of a user agent that an audit event records."""
 
 
-class Record(msgspec.Struct, eq=False):
+class AuditRecord(msgspec.Struct, eq=False):
     """A request that is audited. ``wanted`` has the audit level that the policy demands for it."""
 
-    wanted: Recorded
+    wanted: AuditDecision
     who: Identity | None
     """None: the caller is not authenticated."""
-    asked: Attributes
-    origin: Origin
+    asked: RequestAttributes
+    origin: RequestOrigin
     body: bytes = b""
     """The object or patch of the request, in MessagePack."""
     annotations: dict[str, str] = {}
 
 
-class Outcome(msgspec.Struct, frozen=True):
+class AuditOutcome(msgspec.Struct, frozen=True):
     """The response that the caller received. For a list, ``kind`` and ``api_version`` describe its items."""
 
     code: int
@@ -42,12 +42,16 @@ class Outcome(msgspec.Struct, frozen=True):
     api_version: str = ""
 
 
-def line(record: Record, stage: str, now: float, outcome: Outcome | None = None) -> Line:
+def make_event_encoder(
+    record: AuditRecord, stage: str, now: float, outcome: AuditOutcome | None = None
+) -> EventEncoder:
     """The audit event of one stage. Encoding is deferred until the line is written, because large bodies are slow."""
-    return partial(_encoded, record, dict(record.annotations), stage, now, outcome)
+    return partial(_encode_event, record, dict(record.annotations), stage, now, outcome)
 
 
-def _encoded(record: Record, annotations: dict[str, str], stage: str, now: float, outcome: Outcome | None) -> bytes:
+def _encode_event(
+    record: AuditRecord, annotations: dict[str, str], stage: str, now: float, outcome: AuditOutcome | None
+) -> bytes:
     level, origin = record.wanted.level, record.origin
     event: Object = {
         "kind": "Event",
@@ -57,93 +61,100 @@ def _encoded(record: Record, annotations: dict[str, str], stage: str, now: float
         "stage": stage,
         "requestURI": origin.uri,
         "verb": record.asked.verb,
-        "user": _user(origin.impersonator or record.who),
+        "user": _build_user_info(origin.impersonator or record.who),
     }
     if origin.impersonator is not None:
-        event["impersonatedUser"] = _user(record.who)
+        event["impersonatedUser"] = _build_user_info(record.who)
     event |= {"sourceIPs": list(origin.addresses)} if origin.addresses else {}
-    event |= {"userAgent": _shortened(origin.agent)} if origin.agent else {}
+    event |= {"userAgent": _truncate_user_agent(origin.agent)} if origin.agent else {}
     if not record.asked.path:
-        event["objectRef"] = _reference(record.asked, outcome)
+        event["objectRef"] = _build_object_reference(record.asked, outcome)
     if outcome is not None:
-        event["responseStatus"] = _status(outcome)
-    if level >= Level.Request and record.body:
-        event["requestObject"] = _bare(msgspec.msgpack.decode(record.body), record.wanted)
-    if level >= Level.RequestResponse and outcome is not None and _has_body(outcome.response):
-        event["responseObject"] = _bare(_answered(outcome), record.wanted)
-    event |= {"requestReceivedTimestamp": _micro(origin.received), "stageTimestamp": _micro(now)}
+        event["responseStatus"] = _build_response_status(outcome)
+    if level >= AuditLevel.Request and record.body:
+        event["requestObject"] = _strip_managed_fields(msgspec.msgpack.decode(record.body), record.wanted)
+    if level >= AuditLevel.RequestResponse and outcome is not None and _has_body(outcome.response):
+        event["responseObject"] = _strip_managed_fields(_build_response_object(outcome), record.wanted)
+    event |= {
+        "requestReceivedTimestamp": _format_micro_time(origin.received),
+        "stageTimestamp": _format_micro_time(now),
+    }
     if annotations:
         event["annotations"] = annotations
     return orjson.dumps(event, option=orjson.OPT_APPEND_NEWLINE)
 
 
-def _user(who: Identity | None) -> Object:
-    if who is None:
+def _build_user_info(identity: Identity | None) -> Object:
+    if identity is None:
         return {}
-    parts = {"username": who.user, "uid": who.uid, "groups": list(who.groups), "extra": who.extra}
+    parts = {"username": identity.user, "uid": identity.uid, "groups": list(identity.groups), "extra": identity.extra}
     return {key: value for key, value in parts.items() if value}
 
 
-def _shortened(agent: str) -> str:
+def _truncate_user_agent(agent: str) -> str:
     return agent if len(agent) <= MAX_AGENT else f"{agent[:MAX_AGENT]}...TRUNCATED"
 
 
-def _reference(asked: Attributes, outcome: Outcome | None) -> Object:
+def _build_object_reference(attributes: RequestAttributes, outcome: AuditOutcome | None) -> Object:
     parts = {
-        "resource": asked.resource,
-        "namespace": asked.namespace,
-        "name": asked.name,
-        "apiGroup": asked.group,
-        "apiVersion": asked.version,
-        "subresource": asked.subresource,
+        "resource": attributes.resource,
+        "namespace": attributes.namespace,
+        "name": attributes.name,
+        "apiGroup": attributes.group,
+        "apiVersion": attributes.version,
+        "subresource": attributes.subresource,
     }
     written = outcome.response.object if outcome is not None and outcome.response is not None else None
     if written is not None:
         metadata = written.decode_metadata()
         parts["name"] = parts["name"] or metadata.get("name", "")
-        if asked.verb not in ("get", "create"):
+        if attributes.verb not in ("get", "create"):
             parts |= {"uid": metadata.get("uid", ""), "resourceVersion": metadata.get("resourceVersion", "")}
     return {key: value for key, value in parts.items() if value}
 
 
-def _status(outcome: Outcome) -> Object:
+def _build_response_status(outcome: AuditOutcome) -> Object:
     status = outcome.status
     if status is None and outcome.response is not None and outcome.code >= 400:
         status = decode_part(outcome.response.body)
-    kept = ("status", "message", "reason", "details")
-    return {"metadata": {}, **{key: status[key] for key in kept if status and status.get(key)}, "code": outcome.code}
+    status_keys = ("status", "message", "reason", "details")
+    return {
+        "metadata": {},
+        **{key: status[key] for key in status_keys if status and status.get(key)},
+        "code": outcome.code,
+    }
 
 
 def _has_body(response: Response | None) -> bool:
     return response is not None and not response.watch
 
 
-def _answered(outcome: Outcome) -> Object:
+def _build_response_object(outcome: AuditOutcome) -> Object:
     """The body of the response."""
     response = outcome.response
     assert response is not None
     if response.object is not None:
-        return _typed(response.object, outcome.kind, outcome.api_version)
+        return _decode_with_type_meta(response.object, outcome.kind, outcome.api_version)
     if response.items is not None:
-        items = [_typed(item, outcome.kind, outcome.api_version) for item in response.items]
+        items = [_decode_with_type_meta(item, outcome.kind, outcome.api_version) for item in response.items]
         head = {"kind": f"{outcome.kind}List", "apiVersion": outcome.api_version}
         return head | {"metadata": {"resourceVersion": str(response.revision)}, "items": items}
     return decode_part(response.body)
 
 
-def _typed(encoded: Encoded, kind: str, api_version: str) -> Object:
+def _decode_with_type_meta(encoded: EncodedObject, kind: str, api_version: str) -> Object:
     return {"kind": kind, "apiVersion": api_version} | encoded.decode()
 
 
-def _bare(document: Any, wanted: Recorded) -> Any:
+def _strip_managed_fields(document: Any, decision: AuditDecision) -> Any:
     """The document without managed fields, unless the rule wants them."""
-    if wanted.managed_fields or not isinstance(document, dict):
+    if decision.managed_fields or not isinstance(document, dict):
         return document
-    for one in (document, *(document.get("items") or ())):
-        if isinstance(one, dict) and isinstance(one.get("metadata"), dict):
-            one["metadata"].pop("managedFields", None)
+    for obj in (document, *(document.get("items") or ())):
+        if isinstance(obj, dict) and isinstance(obj.get("metadata"), dict):
+            obj["metadata"].pop("managedFields", None)
     return document
 
 
-def _micro(moment: float) -> str:
-    return datetime.fromtimestamp(moment, UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+def _format_micro_time(timestamp: float) -> str:
+    return datetime.fromtimestamp(timestamp, UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")

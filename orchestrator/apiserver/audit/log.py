@@ -17,38 +17,39 @@ from typing import IO
 from actors.log import Log
 from orchestrator.apiserver.audit.settings import LogSettings
 
-BUFFERED = 10_000
+MAX_BUFFERED_EVENTS = 10_000
 """The most events that may wait for the writer thread. More are dropped, and their number is logged."""
-COMPLAIN_SECONDS = 60.0
+ERROR_LOG_SECONDS = 60.0
 """The minimum time between two log entries about the same error."""
 DAY_SECONDS = 86_400
 MEGABYTE = 1024 * 1024
 SUFFIX = "%Y-%m-%dT%H-%M-%S.%f"
 
-Line = Callable[[], bytes]
+EventEncoder = Callable[[], bytes]
 """A function that encodes one event. The writer thread calls it."""
 
 log = Log(name="orchestrator.audit")
 
 
 class AuditLog:
-    """Opens its file at the first event. ``close`` writes the buffered events."""
+    """The audit log file, which a thread writes. The file is opened at the first event; ``close`` writes the buffered
+    events."""
 
     def __init__(self, settings: LogSettings, clock: Callable[[], float] = time.time) -> None:
-        self._file = File(settings, clock)
-        self._lines: queue.Queue[Line | None] = queue.Queue(BUFFERED)
+        self._file = RotatingFile(settings, clock)
+        self._lines: queue.Queue[EventEncoder | None] = queue.Queue(MAX_BUFFERED_EVENTS)
         self._thread: threading.Thread | None = None
-        self._complaint = Complaint()
+        self._error_log = RateLimitedErrorLog()
 
-    def put(self, line: Line) -> None:
+    def put(self, line: EventEncoder) -> None:
         """Have an event written. Never waits."""
         if self._thread is None:
-            self._thread = threading.Thread(target=self._write, name="audit-log", daemon=True)
+            self._thread = threading.Thread(target=self._write_queued_events, name="audit-log", daemon=True)
             self._thread.start()
         try:
             self._lines.put_nowait(line)
         except queue.Full:
-            self._complaint.add("audit events are dropped, because the disk is too slow")
+            self._error_log.add("audit events are dropped, because the disk is too slow")
 
     def close(self) -> None:
         """Blocks until all events are written."""
@@ -58,30 +59,30 @@ class AuditLog:
             thread.join()
         self._file.close()
 
-    def _write(self) -> None:
-        complaint = Complaint()
+    def _write_queued_events(self) -> None:
+        error_log = RateLimitedErrorLog()
         while (line := self._lines.get()) is not None:
             try:
                 self._file.write(line())
             except OSError as error:
-                complaint.add(f"audit events are lost: {error}")
+                error_log.add(f"audit events are lost: {error}")
 
 
-class Complaint:
+class RateLimitedErrorLog:
     """Logs a recurring error at most once a minute, with the number of events affected since the last log entry."""
 
     def __init__(self) -> None:
         self._count = 0
-        self._next = 0.0
+        self._next_log_time = 0.0
 
     def add(self, text: str, events: int = 1) -> None:
         self._count += events
-        if time.monotonic() >= self._next:
+        if time.monotonic() >= self._next_log_time:
             log.error(text, events=self._count)
-            self._count, self._next = 0, time.monotonic() + COMPLAIN_SECONDS
+            self._count, self._next_log_time = 0, time.monotonic() + ERROR_LOG_SECONDS
 
 
-class File:
+class RotatingFile:
     """A log file that is rotated when it is full. The old file stays beside it, with a timestamp in its name."""
 
     def __init__(self, settings: LogSettings, clock: Callable[[], float]) -> None:
@@ -92,7 +93,7 @@ class File:
         self._size = 0
 
     def write(self, line: bytes) -> None:
-        """Raises OSError."""
+        """Append a line, after rotating the file if the line does not fit. Raises OSError."""
         if self._settings.path == "-":
             sys.stdout.buffer.write(line)
             sys.stdout.buffer.flush()
@@ -100,10 +101,10 @@ class File:
         limit = self._settings.max_megabytes * MEGABYTE
         if self._stream is not None and limit and self._size + len(line) > limit:
             self.close()
-            self._rotate()
+            self._rotate_to_backup()
         if self._stream is None:
             self._path.parent.mkdir(parents=True, exist_ok=True)
-            self._stream = _private(self._path)
+            self._stream = _open_private_file(self._path)
             self._size = self._stream.tell()
             if limit and self._size and self._size + len(line) > limit:  # a previous daemon left the file full
                 self.write(line)
@@ -116,38 +117,38 @@ class File:
         if stream is not None:
             stream.close()
 
-    def _rotate(self) -> None:
-        stamp = datetime.fromtimestamp(self._clock(), UTC).strftime(SUFFIX)[:-3]
-        kept = self._path.with_name(f"{self._path.stem}-{stamp}{self._path.suffix}")
-        self._path.rename(kept)
+    def _rotate_to_backup(self) -> None:
+        timestamp = datetime.fromtimestamp(self._clock(), UTC).strftime(SUFFIX)[:-3]
+        backup = self._path.with_name(f"{self._path.stem}-{timestamp}{self._path.suffix}")
+        self._path.rename(backup)
         if self._settings.compress:
-            with kept.open("rb") as source, gzip.open(f"{kept}.gz", "wb") as target:
+            with backup.open("rb") as source, gzip.open(f"{backup}.gz", "wb") as target:
                 shutil.copyfileobj(source, target)
-            kept.unlink()
-        self._clean()
+            backup.unlink()
+        self._delete_old_backups()
 
-    def _clean(self) -> None:
+    def _delete_old_backups(self) -> None:
         """Delete the old files that are too many or too old."""
-        old = sorted(self._old().items(), reverse=True)
-        most, days = self._settings.max_backups, self._settings.max_days
+        old = sorted(self._list_backups().items(), reverse=True)
+        max_backups, days = self._settings.max_backups, self._settings.max_days
         oldest = self._clock() - days * DAY_SECONDS
-        for number, (moment, path) in enumerate(old):
-            if (most and number >= most) or (days and moment < oldest):
+        for number, (timestamp, path) in enumerate(old):
+            if (max_backups and number >= max_backups) or (days and timestamp < oldest):
                 path.unlink(missing_ok=True)
 
-    def _old(self) -> dict[float, Path]:
+    def _list_backups(self) -> dict[float, Path]:
         """The rotated log files, by the timestamp in their names."""
-        found = {}
+        backups = {}
         for path in self._path.parent.glob(f"{self._path.stem}-*"):
             name = path.name.removesuffix(".gz").removesuffix(self._path.suffix)
             try:
-                moment = datetime.strptime(name.removeprefix(f"{self._path.stem}-"), SUFFIX)
+                timestamp = datetime.strptime(name.removeprefix(f"{self._path.stem}-"), SUFFIX)
             except ValueError:  # another file
                 continue
-            found[moment.replace(tzinfo=UTC).timestamp()] = path
-        return found
+            backups[timestamp.replace(tzinfo=UTC).timestamp()] = path
+        return backups
 
 
-def _private(path: Path) -> IO[bytes]:
+def _open_private_file(path: Path) -> IO[bytes]:
     """Open the file for appending, readable only by its owner, because the log may contain Secrets."""
     return os.fdopen(os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600), "ab", buffering=0)

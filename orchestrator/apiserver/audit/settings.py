@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from orchestrator.apiserver.audit.policy import Policy
-from orchestrator.apiserver.service import Service
+from orchestrator.apiserver.service import WebhookService
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,7 +26,7 @@ class LogSettings:
 class WebhookSettings:
     """A service that gets the events in batches."""
 
-    service: Service
+    service: WebhookService
     buffer_size: int = 10_000
     """The most events that may wait to be sent. More are dropped, and their number is logged."""
     max_size: int = 400

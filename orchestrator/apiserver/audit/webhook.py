@@ -7,9 +7,9 @@ from collections import deque
 from collections.abc import AsyncIterator, Sequence
 
 from actors import Context
-from orchestrator.apiserver.audit.log import Complaint, Line
+from orchestrator.apiserver.audit.log import EventEncoder, RateLimitedErrorLog
 from orchestrator.apiserver.audit.settings import WebhookSettings
-from orchestrator.apiserver.outbound import CallError, Outbound
+from orchestrator.apiserver.outbound import CallError, OutboundClient
 
 TRIES = 5
 """The most attempts to send a batch before its events are dropped."""
@@ -25,24 +25,24 @@ HEAD, TAIL = b'{"kind":"EventList","apiVersion":"audit.k8s.io/v1","metadata":{},
 class AuditWebhook:
     """Sends audit events to the webhook, one batch at a time, so that they arrive in order."""
 
-    def __init__(self, settings: WebhookSettings, outbound: Outbound, context: Context) -> None:
+    def __init__(self, settings: WebhookSettings, outbound: OutboundClient, context: Context) -> None:
         self._settings = settings
         self._outbound = outbound
         self._clock = context.clock
-        self._waiting: deque[Line] = deque()
-        self._batch: list[Line] = []
+        self._waiting: deque[EventEncoder] = deque()
+        self._batch: list[EventEncoder] = []
         """Events that were taken from ``_waiting`` and are not delivered yet."""
         self._sending: asyncio.Future[None] | None = None
         self._due = asyncio.Event()
         """Set when a batch is full or its first event has waited long enough."""
-        self._complaint = Complaint()
-        context.task(self._run(), "audit webhook")
+        self._error_log = RateLimitedErrorLog()
+        context.task(self._send_batches_forever(), "audit webhook")
 
-    def put(self, line: Line) -> None:
+    def put(self, line: EventEncoder) -> None:
         """Have an event sent. Never waits."""
         waiting, settings = self._waiting, self._settings
         if len(waiting) >= settings.buffer_size:
-            self._complaint.add("audit events are dropped, because the webhook is too slow")
+            self._error_log.add("audit events are dropped, because the webhook is too slow")
             return
         waiting.append(line)
         if len(waiting) >= settings.max_size:
@@ -57,55 +57,55 @@ class AuditWebhook:
                 if self._sending is not None:
                     await asyncio.wait([self._sending])
                 self._batch += self._waiting
-                async for body, events in self._bodies():
-                    await self._post(body, events, LAST_SECONDS)
+                async for body, events in self._iter_request_bodies():
+                    await self._post_events(body, events, LAST_SECONDS)
         except (CallError, TimeoutError) as error:
-            self._complaint.add(f"audit events are lost: {error or 'the webhook is too slow'}", len(self._batch))
+            self._error_log.add(f"audit events are lost: {error or 'the webhook is too slow'}", len(self._batch))
         finally:
             if self._sending is not None:
                 self._sending.cancel()
 
-    async def _run(self) -> None:
+    async def _send_batches_forever(self) -> None:
         waiting, size = self._waiting, self._settings.max_size
         while True:
             await self._due.wait()
             self._due.clear()
             while waiting:
                 self._batch = [waiting.popleft() for _ in range(min(len(waiting), size))]
-                async for body, events in self._bodies():
-                    await self._send(body, events)
+                async for body, events in self._iter_request_bodies():
+                    await self._send_with_backoff(body, events)
                 if 0 < len(waiting) < size:
                     self._clock.call_later(self._settings.max_wait_seconds, self._due.set)
                     break
 
-    async def _send(self, body: bytes, events: int) -> None:
+    async def _send_with_backoff(self, body: bytes, events: int) -> None:
         """Send one request body, with backoff. After ``TRIES`` failures its events are dropped; no error is raised."""
         pause = self._settings.first_backoff_seconds
         for attempt in range(1, TRIES + 1):
-            self._sending = asyncio.ensure_future(self._post(body, events, TIMEOUT_SECONDS))
+            self._sending = asyncio.ensure_future(self._post_events(body, events, TIMEOUT_SECONDS))
             try:
                 await asyncio.shield(self._sending)  # ``close`` awaits this call, so that no event is sent twice
                 return
             except CallError as error:
                 if attempt == TRIES:
                     del self._batch[:events]
-                    self._complaint.add(f"audit events are lost: {error}", events)
+                    self._error_log.add(f"audit events are lost: {error}", events)
                     return
             await self._clock.sleep(pause)
             pause *= BACKOFF_FACTOR
 
-    async def _post(self, body: bytes, events: int, seconds: float) -> None:
-        """Raises ``CallError``."""
+    async def _post_events(self, body: bytes, events: int, seconds: float) -> None:
+        """Send one request body and remove its events from the batch. Raises ``CallError``."""
         await self._settings.service.send(self._outbound, body, seconds)
         del self._batch[:events]
 
-    async def _bodies(self) -> AsyncIterator[tuple[bytes, int]]:
+    async def _iter_request_bodies(self) -> AsyncIterator[tuple[bytes, int]]:
         """Yields request bodies until the batch is empty. A thread encodes them, because some events are large."""
         while self._batch:
-            yield await asyncio.to_thread(_body, tuple(self._batch))
+            yield await asyncio.to_thread(_encode_event_list, tuple(self._batch))
 
 
-def _body(lines: Sequence[Line]) -> tuple[bytes, int]:
+def _encode_event_list(lines: Sequence[EventEncoder]) -> tuple[bytes, int]:
     """Returns a request body with as many of the events as fit, and the number of events in it."""
     events, size = [], 0
     for line in lines:

@@ -12,58 +12,60 @@ from actors import Clock
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.apiserver.authn import AUTHENTICATED, Unauthenticated
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.storage import Storage, encoded_of
+from orchestrator.apiserver.storage import StoreClient, encoded_of
 from orchestrator.client.protocol import Identity
 
 TYPE = "bootstrap.kubernetes.io/token"
 GROUP = "system:bootstrappers"
-_token = re.compile(r"([a-z0-9]{6})\.([a-z0-9]{16})").fullmatch
-_group = re.compile(r"system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]").fullmatch
+_match_token = re.compile(r"([a-z0-9]{6})\.([a-z0-9]{16})").fullmatch
+_is_bootstrap_group = re.compile(r"system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]").fullmatch
 
 
-class BootstrapTokens:
-    def __init__(self, storage: Storage, clock: Clock) -> None:
+class BootstrapTokenReader:
+    def __init__(self, storage: StoreClient, clock: Clock) -> None:
         self._storage = storage
         self._clock = clock
 
-    async def identity(self, token: str) -> Identity | None:
+    async def authenticate(self, token: str) -> Identity | None:
         """The identity of a bootstrap token; None if the token is of another kind. Raises ``Unauthenticated``."""
-        found = _token(token)
-        if found is None:
+        match = _match_token(token)
+        if match is None:
             return None
-        key = object_key("", "secrets", "kube-system", f"bootstrap-token-{found[1]}")
+        key = object_key("", "secrets", "kube-system", f"bootstrap-token-{match[1]}")
         value = (await self._storage.get([key])).values[0]
         if value is None or encoded_of(value).decode_metadata().get("deletionTimestamp"):
             raise Unauthenticated("invalid bearer token")
         secret = encoded_of(value).decode_rest()
         if secret.get("type") != TYPE:
             raise Unauthenticated("invalid bearer token")
-        return identity_of(found[1], found[2], decoded(secret.get("data") or {}), self._clock.time())
+        return verify_bootstrap_token(
+            match[1], match[2], decode_secret_data(secret.get("data") or {}), self._clock.time()
+        )
 
 
-def decoded(data: Mapping[str, str]) -> dict[str, str]:
+def decode_secret_data(data: Mapping[str, str]) -> dict[str, str]:
     """The data of a Secret as text. Raises ``Unauthenticated`` if a value is not text."""
     try:
         return {name: base64.b64decode(value).decode() for name, value in data.items()}
-    except (binascii.Error, UnicodeDecodeError) as wrong:
-        raise Unauthenticated("invalid bearer token") from wrong
+    except (binascii.Error, UnicodeDecodeError) as error:
+        raise Unauthenticated("invalid bearer token") from error
 
 
-def identity_of(token_id: str, secret: str, data: Mapping[str, str], now: float) -> Identity:
+def verify_bootstrap_token(token_id: str, secret: str, data: Mapping[str, str], now: float) -> Identity:
     """Pure: the user of a token, from the text in its Secret. Raises ``Unauthenticated``."""
-    right = hmac.compare_digest(data.get("token-secret", "").encode(), secret.encode())
-    if not right or data.get("token-id") != token_id or data.get("usage-bootstrap-authentication") != "true":
+    secret_matches = hmac.compare_digest(data.get("token-secret", "").encode(), secret.encode())
+    if not secret_matches or data.get("token-id") != token_id or data.get("usage-bootstrap-authentication") != "true":
         raise Unauthenticated("invalid bearer token")
     if _has_expired(data.get("expiration", ""), now):
         raise Unauthenticated("invalid bearer token")
     groups = [group for group in data.get("auth-extra-groups", "").split(",") if group]
-    if not all(map(_group, groups)):
+    if not all(map(_is_bootstrap_group, groups)):
         raise Unauthenticated(f"invalid bearer token, a group does not begin with {GROUP}:")
     return Identity(f"system:bootstrap:{token_id}", (GROUP, *sorted(set(groups)), AUTHENTICATED))
 
 
 def _has_expired(text: str, now: float) -> bool:
-    """An expiry time that cannot be parsed counts as expired."""
+    """Whether an expiry time has passed. A time that cannot be parsed counts as expired."""
     try:
         return bool(text) and parse_time(text) <= now
     except ValueError:

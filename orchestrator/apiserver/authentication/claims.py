@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from orchestrator.apiserver.authentication.configuration import Jwt, compiled
-from orchestrator.apiserver.authentication.configuration import Mapping as Rule
+from orchestrator.apiserver.authentication.configuration import ClaimMapping as Rule
+from orchestrator.apiserver.authentication.configuration import JwtAuthenticatorConfig, compile_expression
 from orchestrator.apiserver.authn import AUTHENTICATED, Unauthenticated
 from orchestrator.client.protocol import Identity
 
@@ -19,59 +19,60 @@ Claims = Mapping[str, Any]
 class ClaimMapper:
     """The expressions of one issuer, compiled."""
 
-    def __init__(self, jwt: Jwt) -> None:
+    def __init__(self, jwt: JwtAuthenticatorConfig) -> None:
         self._jwt = jwt
-        its = jwt.claim_mappings
-        texts = [one.expression for one in (its.username, its.groups, its.uid)]
-        texts += [extra.value_expression for extra in its.extra]
+        mappings = jwt.claim_mappings
+        texts = [mapping.expression for mapping in (mappings.username, mappings.groups, mappings.uid)]
+        texts += [extra.value_expression for extra in mappings.extra]
         texts += [rule.expression for rule in jwt.claim_validation_rules]
-        self._claims: dict[str, Program] = {text: compiled(text) for text in texts if text}
-        self._user = [(compiled(rule.expression, "user"), rule) for rule in jwt.user_validation_rules]
+        self._claim_programs: dict[str, Program] = {text: compile_expression(text) for text in texts if text}
+        self._user_rules = [(compile_expression(rule.expression, "user"), rule) for rule in jwt.user_validation_rules]
 
-    def identity(self, claims: Claims) -> Identity:
-        """Raises ``Unauthenticated`` for claims that the configuration does not accept."""
-        its = self._jwt.claim_mappings
-        who = Identity(
-            self._username(claims),
-            (*self._texts("groups", its.groups, claims), AUTHENTICATED),
-            self._text("uid", its.uid, claims) if its.uid != Rule() else "",
-            self._extra(claims),
+    def map_to_identity(self, claims: Claims) -> Identity:
+        """Returns the user that the claims describe. Raises ``Unauthenticated`` for claims that the configuration does
+        not accept."""
+        mappings = self._jwt.claim_mappings
+        identity = Identity(
+            self._map_username(claims),
+            (*self._map_string_list("groups", mappings.groups, claims), AUTHENTICATED),
+            self._map_string("uid", mappings.uid, claims) if mappings.uid != Rule() else "",
+            self._map_extra(claims),
         )
         self._check_claims(claims)
-        self._check_user(who)
-        return who
+        self._check_user(identity)
+        return identity
 
-    def _username(self, claims: Claims) -> str:
+    def _map_username(self, claims: Claims) -> str:
         rule = self._jwt.claim_mappings.username
         if rule.claim == "email" and claims.get("email_verified", True) is not True:
             raise Unauthenticated("oidc: email not verified")
-        name = self._text("username", rule, claims)
+        name = self._map_string("username", rule, claims)
         if not name:
             raise Unauthenticated("oidc: empty username is not allowed")
         return (rule.prefix or "") + name
 
-    def _text(self, what: str, rule: Rule, claims: Claims) -> str:
-        found = self._evaluated(rule.expression, claims) if rule.expression else claims.get(rule.claim)
-        if not isinstance(found, str):
-            raise Unauthenticated(f"oidc: parse {what}: expected a string, found {found!r}")
-        return found
+    def _map_string(self, attribute: str, rule: Rule, claims: Claims) -> str:
+        value = self._evaluate_expression(rule.expression, claims) if rule.expression else claims.get(rule.claim)
+        if not isinstance(value, str):
+            raise Unauthenticated(f"oidc: parse {attribute}: expected a string, found {value!r}")
+        return value
 
-    def _texts(self, what: str, rule: Rule, claims: Claims) -> list[str]:
-        found = self._evaluated(rule.expression, claims) if rule.expression else claims.get(rule.claim)
-        return [(rule.prefix or "") + text for text in _listed(what, found)]
+    def _map_string_list(self, attribute: str, rule: Rule, claims: Claims) -> list[str]:
+        value = self._evaluate_expression(rule.expression, claims) if rule.expression else claims.get(rule.claim)
+        return [(rule.prefix or "") + text for text in _to_string_list(attribute, value)]
 
-    def _extra(self, claims: Claims) -> dict[str, list[str]]:
+    def _map_extra(self, claims: Claims) -> dict[str, list[str]]:
         extra = {}
         if isinstance(claims.get("jti"), str):
             extra["authentication.kubernetes.io/credential-id"] = [f"JTI={claims['jti']}"]
-        for one in self._jwt.claim_mappings.extra:
-            values = _listed(one.key, self._evaluated(one.value_expression, claims))
+        for mapping in self._jwt.claim_mappings.extra:
+            values = _to_string_list(mapping.key, self._evaluate_expression(mapping.value_expression, claims))
             if values:
-                extra[one.key] = values
+                extra[mapping.key] = values
         return extra
 
-    def _evaluated(self, text: str, claims: Claims) -> Any:
-        verdict = self._claims[text].evaluate(dict(claims))
+    def _evaluate_expression(self, text: str, claims: Claims) -> Any:
+        verdict = self._claim_programs[text].evaluate(dict(claims))
         if verdict.problem:
             raise Unauthenticated(f"oidc: error evaluating {text!r}: {verdict.problem}")
         return verdict.value
@@ -79,31 +80,36 @@ class ClaimMapper:
     def _check_claims(self, claims: Claims) -> None:
         for rule in self._jwt.claim_validation_rules:
             if rule.expression:
-                if self._evaluated(rule.expression, claims) is not True:
-                    raise Unauthenticated(f"oidc: {_failure(rule.expression, rule.message)}")
+                if self._evaluate_expression(rule.expression, claims) is not True:
+                    raise Unauthenticated(f"oidc: {_format_rule_failure(rule.expression, rule.message)}")
             elif rule.claim not in claims:
                 raise Unauthenticated(f"oidc: required claim {rule.claim} not present in ID token")
             elif claims[rule.claim] != rule.required_value:
-                got = f"Got = {claims[rule.claim]}, want = {rule.required_value}"
-                raise Unauthenticated(f"oidc: required claim {rule.claim} value does not match. {got}")
+                detail = f"Got = {claims[rule.claim]}, want = {rule.required_value}"
+                raise Unauthenticated(f"oidc: required claim {rule.claim} value does not match. {detail}")
 
-    def _check_user(self, who: Identity) -> None:
-        user = {"username": who.user, "uid": who.uid, "groups": list(who.groups[:-1]), "extra": who.extra}
-        for expression, rule in self._user:
+    def _check_user(self, identity: Identity) -> None:
+        user = {
+            "username": identity.user,
+            "uid": identity.uid,
+            "groups": list(identity.groups[:-1]),
+            "extra": identity.extra,
+        }
+        for expression, rule in self._user_rules:
             verdict = expression.evaluate(user)
             if verdict.value is not True:
-                raise Unauthenticated(f"oidc: {verdict.problem or _failure(rule.expression, rule.message)}")
+                raise Unauthenticated(f"oidc: {verdict.problem or _format_rule_failure(rule.expression, rule.message)}")
 
 
-def _listed(what: str, found: Any) -> list[str]:
+def _to_string_list(attribute: str, claim_value: Any) -> list[str]:
     """A claim's value as a list. A string becomes a list of one; None and "" become an empty list."""
-    if not found:
+    if not claim_value:
         return []
-    values = [found] if isinstance(found, str) else found
+    values = [claim_value] if isinstance(claim_value, str) else claim_value
     if not isinstance(values, list) or not all(isinstance(value, str) for value in values):
-        raise Unauthenticated(f"oidc: parse {what}: expected a string or a list of strings, found {found!r}")
+        raise Unauthenticated(f"oidc: parse {attribute}: expected a string or a list of strings, found {claim_value!r}")
     return [value for value in values if value]
 
 
-def _failure(expression: str, message: str) -> str:
+def _format_rule_failure(expression: str, message: str) -> str:
     return f"validation expression {expression!r} failed: {message}" if message else f"expression {expression!r} failed"

@@ -1,4 +1,4 @@
-"""Tokens of one OpenID Connect issuer: its keys are discovered with the first token, and kept."""
+"""Tokens of one OpenID Connect issuer: its keys are discovered with the first token, and cached."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from typing import Any
 from actors import Clock
 from orchestrator.apiserver.admission.webhooks.client import tls_context
 from orchestrator.apiserver.authentication.claims import ClaimMapper
-from orchestrator.apiserver.authentication.configuration import Jwt
+from orchestrator.apiserver.authentication.configuration import JwtAuthenticatorConfig
 from orchestrator.apiserver.authn import Unauthenticated
-from orchestrator.apiserver.outbound import CallError, Outbound
+from orchestrator.apiserver.outbound import CallError, OutboundClient
 from orchestrator.client.protocol import Identity
 
 ALGORITHMS = ("RS256", "RS384", "RS512", "ES256", "ES384", "ES512", "PS256", "PS384", "PS512")
@@ -23,21 +23,21 @@ LEEWAY_SECONDS = 300
 
 
 class JwtIssuer:
-    def __init__(self, jwt: Jwt, outbound: Outbound, clock: Clock) -> None:
+    def __init__(self, jwt: JwtAuthenticatorConfig, outbound: OutboundClient, clock: Clock) -> None:
         self._jwt = jwt
         self._issuer = jwt.issuer
         self._outbound = outbound
         self._clock = clock
         self._keys: list[dict[str, Any]] = []
-        self._fetched: float | None = None
-        self._trouble = ""
+        self._last_fetch_time: float | None = None
+        self._fetch_error = ""
         self._fetching = asyncio.Lock()
 
     @cached_property
-    def _mapper(self) -> ClaimMapper:
+    def _claim_mapper(self) -> ClaimMapper:
         return ClaimMapper(self._jwt)
 
-    async def identity(self, token: str) -> Identity | None:
+    async def authenticate(self, token: str) -> Identity | None:
         """The user of a token; None if the token has another issuer. Raises ``Unauthenticated``."""
         import jwt
 
@@ -50,19 +50,21 @@ class JwtIssuer:
             return None
         if header.get("alg") not in ALGORITHMS:
             raise Unauthenticated(f"oidc: verify token: unsupported signing algorithm {header.get('alg')!r}")
-        for key in await self._candidates(header.get("kid")):
-            claims = _verified(token, key, header["alg"])
+        for key in await self._get_candidate_keys(header.get("kid")):
+            claims = _verify_signature(token, key, header["alg"])
             if claims is not None:
-                self._check(claims)
-                return self._mapper.identity(claims)
-        raise Unauthenticated(f"oidc: verify token: failed to verify id token signature{self._trouble}")
+                self._check_audience_and_lifetime(claims)
+                return self._claim_mapper.map_to_identity(claims)
+        raise Unauthenticated(f"oidc: verify token: failed to verify id token signature{self._fetch_error}")
 
-    def _check(self, claims: dict[str, Any]) -> None:
-        """Audience and lifetime."""
-        held = claims.get("aud")
-        named = held if isinstance(held, list) else [held]
-        if not any(audience in named for audience in self._issuer.audiences):
-            raise Unauthenticated(f"oidc: verify token: expected audience in {list(self._issuer.audiences)} got {held}")
+    def _check_audience_and_lifetime(self, claims: dict[str, Any]) -> None:
+        """Check the token's audience and lifetime. Raises ``Unauthenticated``."""
+        audience_claim = claims.get("aud")
+        token_audiences = audience_claim if isinstance(audience_claim, list) else [audience_claim]
+        if not any(audience in token_audiences for audience in self._issuer.audiences):
+            raise Unauthenticated(
+                f"oidc: verify token: expected audience in {list(self._issuer.audiences)} got {audience_claim}"
+            )
         now, end, begin = self._clock.time(), claims.get("exp"), claims.get("nbf", 0)
         if not isinstance(end, int | float) or not now < end:  # ``not <`` also rejects NaN
             raise Unauthenticated("oidc: verify token: token is expired")
@@ -71,39 +73,43 @@ class JwtIssuer:
 
     # Keys
 
-    async def _candidates(self, key_id: str | None) -> list[dict[str, Any]]:
+    async def _get_candidate_keys(self, key_id: str | None) -> list[dict[str, Any]]:
         """The keys that may have signed a token."""
-        found = self._named(key_id)
-        if found:
-            return found
+        keys = self._find_keys_by_id(key_id)
+        if keys:
+            return keys
         async with self._fetching:
-            found = self._named(key_id)
+            keys = self._find_keys_by_id(key_id)
             now = self._clock.monotonic()
-            if not found and (self._fetched is None or now - self._fetched >= REFRESH_SECONDS):
-                self._fetched = now
-                await self._fetch()
-                found = self._named(key_id)
-        return found
+            if not keys and (self._last_fetch_time is None or now - self._last_fetch_time >= REFRESH_SECONDS):
+                self._last_fetch_time = now
+                await self._fetch_keys()
+                keys = self._find_keys_by_id(key_id)
+        return keys
 
-    def _named(self, key_id: str | None) -> list[dict[str, Any]]:
+    def _find_keys_by_id(self, key_id: str | None) -> list[dict[str, Any]]:
         return [key for key in self._keys if key_id is None or key.get("kid") in (None, key_id)]
 
-    async def _fetch(self) -> None:
+    async def _fetch_keys(self) -> None:
         """Read the keys of the issuer. On failure the old ones stay."""
         url = self._issuer.discovery_url or f"{self._issuer.url.rstrip('/')}/.well-known/openid-configuration"
         tls = tls_context(self._issuer.certificate_authority.encode())
         try:
-            document = await self._outbound.call(url, tls, FETCH_SECONDS)
+            document = await self._outbound.request_json(url, tls, FETCH_SECONDS)
             if document.get("issuer") != self._issuer.url:
                 raise CallError(f"{url}: the issuer is {document.get('issuer')!r}, expected {self._issuer.url!r}")
-            held = (await self._outbound.call(str(document.get("jwks_uri")), tls, FETCH_SECONDS)).get("keys")
-            self._keys = [key for key in held or () if isinstance(key, dict) and key.get("use", "sig") == "sig"]
-            self._trouble = ""
+            published_keys = (await self._outbound.request_json(str(document.get("jwks_uri")), tls, FETCH_SECONDS)).get(
+                "keys"
+            )
+            self._keys = [
+                key for key in published_keys or () if isinstance(key, dict) and key.get("use", "sig") == "sig"
+            ]
+            self._fetch_error = ""
         except CallError as error:
-            self._trouble = f": {error}"
+            self._fetch_error = f": {error}"
 
 
-def _verified(token: str, key: dict[str, Any], algorithm: str) -> dict[str, Any] | None:
+def _verify_signature(token: str, key: dict[str, Any], algorithm: str) -> dict[str, Any] | None:
     """The token's claims; None unless ``key`` signed the token."""
     import jwt
 

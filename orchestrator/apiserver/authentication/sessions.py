@@ -20,19 +20,19 @@ ACCOUNT_SESSION_SECONDS = 3600.0
 """The lifetime of a ServiceAccount's session, equal to that of its own tokens. Deleting the account does not end it."""
 MAX_LINKS = 1000
 """The maximum number of unexpired login links. At the limit, a new link replaces the oldest."""
-PREFIX = "podium-session."
+SESSION_TOKEN_PREFIX = "podium-session."
 """The prefix of session tokens, which distinguishes them from other tokens without parsing them."""
 ALGORITHM = "HS256"
 
 
 @dataclass(frozen=True, slots=True)
-class Opened:
+class OpenedSession:
     token: str
     user: str
     expires: float
 
 
-class Sessions:
+class SessionIssuer:
     """Issues login links and session tokens. If ``secret`` is None, the server has no key and nobody can log in."""
 
     def __init__(self, secret: bytes | None) -> None:
@@ -40,38 +40,44 @@ class Sessions:
         self._links: dict[str, tuple[Identity, float, str]] = {}
         """For each one-time login code, oldest first: its user, when it expires, and the tab that used it."""
 
-    def link(self, who: Identity, now: float) -> str:
-        """Issues a one-time login code for ``who``, which ``open`` exchanges for a session."""
+    def issue_login_code(self, identity: Identity, now: float) -> str:
+        """Issues a one-time login code for ``identity``, which ``open`` exchanges for a session."""
         for code in [code for code, (_, end, _) in self._links.items() if end <= now]:
             del self._links[code]
         while len(self._links) >= MAX_LINKS:
             del self._links[next(iter(self._links))]
-        made = secrets.token_urlsafe(32)
-        self._links[made] = who, now + LINK_SECONDS, ""
-        return made
+        new_code = secrets.token_urlsafe(32)
+        self._links[new_code] = identity, now + LINK_SECONDS, ""
+        return new_code
 
-    def open(self, code: str, now: float, tab: str = "") -> Opened | None:
+    def open(self, code: str, now: float, tab: str = "") -> OpenedSession | None:
         """Exchange a code for a session. None: it is unknown, used or too old.
 
-        ``tab`` is a secret of the browser's tab, which may ask again: browsers drop answers when the network changes.
+        ``tab`` is a secret of the browser's tab, which may ask again: browsers drop responses when the network changes.
         """
-        who, end, first = self._links.get(code, (None, 0.0, ""))
-        if who is None or end <= now or self._secret is None:
+        identity, end, first_tab = self._links.get(code, (None, 0.0, ""))
+        if identity is None or end <= now or self._secret is None:
             return None
-        if first and not secrets.compare_digest(first.encode(), tab.encode()):
+        if first_tab and not secrets.compare_digest(first_tab.encode(), tab.encode()):
             return None
         if tab:
-            self._links[code] = who, end, tab
+            self._links[code] = identity, end, tab
         else:
             del self._links[code]
         import jwt
 
-        account = who.user.startswith("system:serviceaccount:")
+        account = identity.user.startswith("system:serviceaccount:")
         expires = now + (ACCOUNT_SESSION_SECONDS if account else SESSION_SECONDS)
-        body = {"sub": who.user, "exp": int(expires), "groups": who.groups, "uid": who.uid, "extra": who.extra}
-        return Opened(PREFIX + jwt.encode(body, self._secret, ALGORITHM), who.user, expires)
+        body = {
+            "sub": identity.user,
+            "exp": int(expires),
+            "groups": identity.groups,
+            "uid": identity.uid,
+            "extra": identity.extra,
+        }
+        return OpenedSession(SESSION_TOKEN_PREFIX + jwt.encode(body, self._secret, ALGORITHM), identity.user, expires)
 
-    def identity(self, token: str, now: float) -> Identity | None:
+    def verify_token(self, token: str, now: float) -> Identity | None:
         """The identity behind the token of a session; None if it is invalid or has expired."""
         import jwt
 
@@ -79,7 +85,10 @@ class Sessions:
             return None
         try:
             body = jwt.decode(
-                token.removeprefix(PREFIX), self._secret, [ALGORITHM], options={"verify_exp": False, "require": ["exp"]}
+                token.removeprefix(SESSION_TOKEN_PREFIX),
+                self._secret,
+                [ALGORITHM],
+                options={"verify_exp": False, "require": ["exp"]},
             )
             if body["exp"] <= now:
                 return None

@@ -9,12 +9,12 @@ import msgspec
 
 from actors import Clock
 from orchestrator.apiserver.authn import AUTHENTICATED, Unauthenticated
-from orchestrator.apiserver.outbound import CallError, Outbound
-from orchestrator.apiserver.service import Service
+from orchestrator.apiserver.outbound import CallError, OutboundClient
+from orchestrator.apiserver.service import WebhookService
 from orchestrator.client.protocol import Identity
 
-MAX_ANSWERS = 4096
-"""The most webhook answers that are cached; the oldest are dropped."""
+MAX_CACHED_RESPONSES = 4096
+"""The most webhook responses that are cached; the oldest are dropped."""
 TIMEOUT_SECONDS = 30.0
 
 
@@ -25,7 +25,7 @@ class User(msgspec.Struct, frozen=True):
     extra: dict[str, list[str]] | None = None
 
 
-class Status(msgspec.Struct, frozen=True):
+class TokenReviewStatus(msgspec.Struct, frozen=True):
     """The status of a TokenReview."""
 
     authenticated: bool = False
@@ -34,29 +34,29 @@ class Status(msgspec.Struct, frozen=True):
 
 
 class TokenWebhook:
-    """Authenticates tokens by a webhook. Its answers are cached for ``ttl_seconds``; errors are not cached."""
+    """Authenticates tokens by a webhook. Its responses are cached for ``ttl_seconds``; errors are not cached."""
 
-    def __init__(self, service: Service, ttl_seconds: float, outbound: Outbound, clock: Clock) -> None:
+    def __init__(self, service: WebhookService, ttl_seconds: float, outbound: OutboundClient, clock: Clock) -> None:
         self._service = service
         self._ttl = ttl_seconds
         self._outbound = outbound
         self._clock = clock
-        self._answers: OrderedDict[bytes, tuple[float, Status]] = OrderedDict()
+        self._cache: OrderedDict[bytes, tuple[float, TokenReviewStatus]] = OrderedDict()
 
-    async def identity(self, token: str) -> Identity | None:
+    async def authenticate(self, token: str) -> Identity | None:
         """The user of a token; None if the service does not know the token. Raises ``Unauthenticated``."""
         key, now = hashlib.sha256(token.encode()).digest(), self._clock.monotonic()
-        until, status = self._answers.get(key, (0.0, Status()))
+        until, status = self._cache.get(key, (0.0, TokenReviewStatus()))
         if until <= now:
             review = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": {"token": token}}
             try:
-                status = await self._service.ask(self._outbound, review, TIMEOUT_SECONDS, Status)
+                status = await self._service.request_review(self._outbound, review, TIMEOUT_SECONDS, TokenReviewStatus)
             except CallError as error:
                 raise Unauthenticated(f"webhook: {error}") from error
-            self._answers[key] = now + self._ttl, status
-            self._answers.move_to_end(key)
-            if len(self._answers) > MAX_ANSWERS:
-                self._answers.popitem(last=False)
+            self._cache[key] = now + self._ttl, status
+            self._cache.move_to_end(key)
+            if len(self._cache) > MAX_CACHED_RESPONSES:
+                self._cache.popitem(last=False)
         if not status.authenticated:
             if status.error:
                 raise Unauthenticated(status.error)

@@ -5,6 +5,6 @@ Without such a configuration ``authorizer`` asks the node authorizer and RBAC, a
 | | |
 |---|---|
 | ``configuration`` | reads the file |
-| ``webhook`` | asks a service outside, and keeps its answers |
+| ``webhook`` | asks a service outside, and caches its responses |
 | ``chain`` | asks one authorizer after the other, until one decides |
 """

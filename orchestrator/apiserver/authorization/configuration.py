@@ -13,10 +13,10 @@ import msgspec
 
 from orchestrator.api.cel.dynamic import compile_dynamic
 from orchestrator.api.cel.errors import CelError
-from orchestrator.apimachinery.durations import go_duration
-from orchestrator.apimachinery.names import dns_subdomain
-from orchestrator.apiserver.documents import check, read
-from orchestrator.apiserver.service import Service, read_service
+from orchestrator.apimachinery.durations import parse_go_duration
+from orchestrator.apimachinery.names import check_dns_subdomain
+from orchestrator.apiserver.documents import raise_config_errors, read_config_file
+from orchestrator.apiserver.service import WebhookService, read_service
 
 if TYPE_CHECKING:
     from orchestrator.api.cel.program import Program
@@ -29,20 +29,20 @@ MAX_TIMEOUT_SECONDS = 30
 MAX_CONDITIONS = 64
 
 
-class Part(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
+class ConfigSection(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
     """A part of the configuration; its fields have the names of the API."""
 
 
-class ConnectionInfo(Part, frozen=True):
+class ConnectionInfo(ConfigSection, frozen=True):
     type: str
     kube_config_file: str = ""
 
 
-class Condition(Part, frozen=True):
+class Condition(ConfigSection, frozen=True):
     expression: str
 
 
-class Webhook(Part, frozen=True):
+class Webhook(ConfigSection, frozen=True):
     timeout: str
     subject_access_review_version: str
     failure_policy: str
@@ -55,82 +55,87 @@ class Webhook(Part, frozen=True):
     match_conditions: tuple[Condition, ...] = ()
 
 
-class AuthorizerEntry(Part, frozen=True):
+class AuthorizerEntry(ConfigSection, frozen=True):
     type: str
     name: str
     webhook: Webhook | None = None
 
 
-class AuthorizationConfiguration(Part, frozen=True):
+class AuthorizationConfiguration(ConfigSection, frozen=True):
     authorizers: tuple[AuthorizerEntry, ...] = ()
 
 
-class Asked(msgspec.Struct, frozen=True):
+class WebhookAuthorizerSettings(msgspec.Struct, frozen=True):
     """The validated settings of one webhook authorizer."""
 
-    service: Service
+    service: WebhookService
     conditions: tuple[Program, ...]
     timeout_seconds: float
     denies_on_failure: bool
     allowed_seconds: float
-    """How long a positive answer is good for; 0: for one request."""
+    """How long a positive response is good for; 0: for one request."""
     refused_seconds: float
 
 
 class Authorizers(msgspec.Struct, frozen=True):
-    """The authorizers in their order: the name of a built-in one, or the ``Asked`` of a webhook."""
+    """The authorizers in their order: the name of a built-in one, or the ``WebhookAuthorizerSettings`` of a webhook."""
 
-    chain: tuple[str | Asked, ...]
+    chain: tuple[str | WebhookAuthorizerSettings, ...]
 
 
-def load(path: Path) -> Authorizers:
+def load_authorization_config(path: Path) -> Authorizers:
     """Read a file. Raises ValueError, whose message names the file and the fields."""
-    found = read(path, AuthorizationConfiguration, API_VERSION, "AuthorizationConfiguration")
-    check(path, [*_faults(found)])
-    return Authorizers(tuple(one.type if one.webhook is None else asked(one.webhook) for one in found.authorizers))
-
-
-def asked(webhook: Webhook) -> Asked:
-    """Raises ValueError."""
-    return Asked(
-        read_service(Path(webhook.connection_info.kube_config_file)),
-        tuple(compiled(one.expression) for one in webhook.match_conditions),
-        go_duration(webhook.timeout),
-        webhook.failure_policy == DENY,
-        go_duration(webhook.authorized_ttl) if webhook.cache_authorized_requests else 0.0,
-        go_duration(webhook.unauthorized_ttl) if webhook.cache_unauthorized_requests else 0.0,
+    configuration = read_config_file(path, AuthorizationConfiguration, API_VERSION, "AuthorizationConfiguration")
+    raise_config_errors(path, [*_validate_configuration(configuration)])
+    return Authorizers(
+        tuple(
+            entry.type if entry.webhook is None else build_webhook_settings(entry.webhook)
+            for entry in configuration.authorizers
+        )
     )
 
 
-def compiled(text: str) -> Program:
+def build_webhook_settings(webhook: Webhook) -> WebhookAuthorizerSettings:
+    """Build the settings of a webhook authorizer, and read its kubeconfig. Raises ValueError."""
+    return WebhookAuthorizerSettings(
+        read_service(Path(webhook.connection_info.kube_config_file)),
+        tuple(compile_match_condition(condition.expression) for condition in webhook.match_conditions),
+        parse_go_duration(webhook.timeout),
+        webhook.failure_policy == DENY,
+        parse_go_duration(webhook.authorized_ttl) if webhook.cache_authorized_requests else 0.0,
+        parse_go_duration(webhook.unauthorized_ttl) if webhook.cache_unauthorized_requests else 0.0,
+    )
+
+
+def compile_match_condition(text: str) -> Program:
     """Compile a match condition, which sees the spec of the SubjectAccessReview as ``request``. Raises ``CelError``."""
     return compile_dynamic(text, "request")
 
 
-def _faults(found: AuthorizationConfiguration) -> Iterable[str]:
-    if not found.authorizers:
+def _validate_configuration(configuration: AuthorizationConfiguration) -> Iterable[str]:
+    if not configuration.authorizers:
         yield "authorizers: at least one authorization mode must be defined"
-    for number, one in enumerate(found.authorizers):
-        place, before = f"authorizers[{number}]", found.authorizers[:number]
-        if one.type not in MODES:
-            yield f"{place}.type: expected one of {', '.join(MODES)}, found {one.type!r}"
-        elif one.type != WEBHOOK and one.type in [other.type for other in before]:
-            yield f"{place}.type: {one.type} is there twice"
-        yield from (f"{place}.name: {fault}" for fault in dns_subdomain(one.name))
-        if one.name in [other.name for other in before]:
-            yield f"{place}.name: {one.name} is there twice"
-        if (one.type == WEBHOOK) != (one.webhook is not None):
+    for number, entry in enumerate(configuration.authorizers):
+        place, before = f"authorizers[{number}]", configuration.authorizers[:number]
+        if entry.type not in MODES:
+            yield f"{place}.type: expected one of {', '.join(MODES)}, found {entry.type!r}"
+        elif entry.type != WEBHOOK and entry.type in [other.type for other in before]:
+            yield f"{place}.type: {entry.type} is there twice"
+        yield from (f"{place}.name: {message}" for message in check_dns_subdomain(entry.name))
+        if entry.name in [other.name for other in before]:
+            yield f"{place}.name: {entry.name} is there twice"
+        if (entry.type == WEBHOOK) != (entry.webhook is not None):
             yield f"{place}.webhook: it belongs to the type Webhook, and to no other"
-        elif one.webhook is not None:
-            yield from (f"{place}.webhook.{fault}" for fault in _webhook_faults(one.webhook))
+        elif entry.webhook is not None:
+            yield from (f"{place}.webhook.{message}" for message in _validate_webhook(entry.webhook))
 
 
-def _webhook_faults(webhook: Webhook) -> Iterable[str]:
+def _validate_webhook(webhook: Webhook) -> Iterable[str]:
     durations = {"timeout": webhook.timeout}
     durations |= {"authorizedTTL": webhook.authorized_ttl, "unauthorizedTTL": webhook.unauthorized_ttl}
     for name, text in durations.items():
         try:
-            seconds = go_duration(text)
+            seconds = parse_go_duration(text)
         except ValueError as error:
             yield f"{name}: {error}"
             continue
@@ -149,6 +154,6 @@ def _webhook_faults(webhook: Webhook) -> Iterable[str]:
         yield f"matchConditions: expected at most {MAX_CONDITIONS}, found {len(webhook.match_conditions)}"
     for number, condition in enumerate(webhook.match_conditions):
         try:
-            compiled(condition.expression)
+            compile_match_condition(condition.expression)
         except CelError as error:
             yield f"matchConditions[{number}].expression: {error}"

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from orchestrator.apiserver.authorization.configuration import MODES, WEBHOOK, Asked, Authorizers
+from orchestrator.apiserver.authorization.configuration import MODES, WEBHOOK, Authorizers, WebhookAuthorizerSettings
 from orchestrator.apiserver.service import read_service
 
 TIMEOUT_SECONDS = 30.0
 
 
-def chosen(text: str, webhook: str, allowed_seconds: float, refused_seconds: float) -> Authorizers:
+def parse_authorization_modes(text: str, webhook: str, allowed_seconds: float, refused_seconds: float) -> Authorizers:
     """The authorizers for ``Node,RBAC,Webhook``; ``webhook`` is the kubeconfig of the service. Raises ValueError."""
     modes = text.split(",")
     unknown = [mode for mode in modes if mode not in MODES]
@@ -21,5 +21,5 @@ def chosen(text: str, webhook: str, allowed_seconds: float, refused_seconds: flo
     if not webhook:
         return Authorizers(tuple(modes))
     times = {"timeout_seconds": TIMEOUT_SECONDS, "allowed_seconds": allowed_seconds, "refused_seconds": refused_seconds}
-    asked = Asked(read_service(Path(webhook)), (), denies_on_failure=False, **times)
-    return Authorizers(tuple(asked if mode == WEBHOOK else mode for mode in modes))
+    settings = WebhookAuthorizerSettings(read_service(Path(webhook)), (), denies_on_failure=False, **times)
+    return Authorizers(tuple(settings if mode == WEBHOOK else mode for mode in modes))

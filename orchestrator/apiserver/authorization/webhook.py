@@ -1,6 +1,7 @@
-"""A webhook authorizer: a service outside answers SubjectAccessReviews.
+"""A webhook authorizer: an external service answers SubjectAccessReviews.
 
-``ask`` fetches an answer, ``known`` reads it without waiting: a request waits once, however often it is authorized.
+``fetch_decision`` fetches a decision and ``get_cached_decision`` reads it without waiting, so a request waits once,
+however often it is authorized.
 """
 
 from __future__ import annotations
@@ -14,28 +15,28 @@ import orjson
 from actors import Clock
 from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.authorization.configuration import Asked
-from orchestrator.apiserver.outbound import CallError, Outbound
-from orchestrator.apiserver.rbac import Attributes
+from orchestrator.apiserver.authorization.configuration import WebhookAuthorizerSettings
+from orchestrator.apiserver.outbound import CallError, OutboundClient
+from orchestrator.apiserver.rbac import RequestAttributes
 from orchestrator.client.protocol import Identity
 
-MAX_ANSWERS = 8192
-"""The most webhook answers that are cached; the oldest are dropped."""
+MAX_CACHED_DECISIONS = 8192
+"""The most webhook decisions that are cached; the oldest are dropped."""
 
 log = Log(name="orchestrator.authorization")
 
 
-class Opinion(NamedTuple):
+class AuthorizerDecision(NamedTuple):
     """An authorizer's decision. If ``allowed`` is None, the next authorizer decides."""
 
     allowed: bool | None
     reason: str = ""
 
 
-NONE = Opinion(None)
+NO_OPINION = AuthorizerDecision(None)
 
 
-class Status(msgspec.Struct, frozen=True):
+class AccessReviewStatus(msgspec.Struct, frozen=True):
     """The status of a SubjectAccessReview."""
 
     allowed: bool = False
@@ -44,66 +45,73 @@ class Status(msgspec.Struct, frozen=True):
 
 
 class WebhookAuthorizer:
-    def __init__(self, asked: Asked, outbound: Outbound, clock: Clock) -> None:
-        self._asked = asked
+    def __init__(self, settings: WebhookAuthorizerSettings, outbound: OutboundClient, clock: Clock) -> None:
+        self._settings = settings
         self._outbound = outbound
         self._clock = clock
-        self._answers: OrderedDict[bytes, tuple[float, Opinion]] = OrderedDict()
+        self._cache: OrderedDict[bytes, tuple[float, AuthorizerDecision]] = OrderedDict()
 
-    def known(self, who: Identity, asked: Attributes) -> Opinion:
-        """The last answer, which ``ask`` has fetched for the same request."""
-        return self._answers.get(_key(review_spec(who, asked)), (0.0, NONE))[1]
+    def get_cached_decision(self, identity: Identity, attributes: RequestAttributes) -> AuthorizerDecision:
+        """The last decision that ``fetch_decision`` has fetched for the same request."""
+        return self._cache.get(_build_cache_key(build_review_spec(identity, attributes)), (0.0, NO_OPINION))[1]
 
-    async def ask(self, who: Identity, asked: Attributes) -> Opinion:
-        """The answer, from the service unless an earlier one is still good."""
-        spec = review_spec(who, asked)
-        key, now = _key(spec), self._clock.monotonic()
-        until, opinion = self._answers.get(key, (0.0, NONE))
+    async def fetch_decision(self, identity: Identity, attributes: RequestAttributes) -> AuthorizerDecision:
+        """The decision for a request, from the service unless a cached one is still valid."""
+        spec = build_review_spec(identity, attributes)
+        key, now = _build_cache_key(spec), self._clock.monotonic()
+        until, opinion = self._cache.get(key, (0.0, NO_OPINION))
         if until > now:
             return opinion
-        seconds, opinion = await self._answer(spec)
-        self._answers[key] = now + seconds, opinion
-        self._answers.move_to_end(key)
-        if len(self._answers) > MAX_ANSWERS:
-            self._answers.popitem(last=False)
+        seconds, opinion = await self._call_webhook(spec)
+        self._cache[key] = now + seconds, opinion
+        self._cache.move_to_end(key)
+        if len(self._cache) > MAX_CACHED_DECISIONS:
+            self._cache.popitem(last=False)
         return opinion
 
-    async def _answer(self, spec: Object) -> tuple[float, Opinion]:
+    async def _call_webhook(self, spec: Object) -> tuple[float, AuthorizerDecision]:
         """Returns for how many seconds the webhook's decision may be cached, and the decision."""
-        its = self._asked
-        failed = 0.0, Opinion(False if its.denies_on_failure else None)
-        verdicts = [condition.evaluate(spec) for condition in its.conditions]
+        settings = self._settings
+        failed = 0.0, AuthorizerDecision(False if settings.denies_on_failure else None)
+        verdicts = [condition.evaluate(spec) for condition in settings.conditions]
         if any(not verdict.problem and verdict.value is not True for verdict in verdicts):
-            return 0.0, NONE
-        problem = next((verdict.problem for verdict in verdicts if verdict.problem), "")
+            return 0.0, NO_OPINION
+        condition_error = next((verdict.problem for verdict in verdicts if verdict.problem), "")
         review = {"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "spec": spec}
         try:
-            if problem:
-                raise CallError(f"a match condition failed: {problem}")
-            status = await its.service.ask(self._outbound, review, its.timeout_seconds, Status)
+            if condition_error:
+                raise CallError(f"a match condition failed: {condition_error}")
+            status = await settings.service.request_review(
+                self._outbound, review, settings.timeout_seconds, AccessReviewStatus
+            )
         except CallError as error:
-            log.warning("an authorization webhook gave no answer", reason=str(error), denied=its.denies_on_failure)
+            log.warning("an authorization webhook gave no answer", reason=str(error), denied=settings.denies_on_failure)
             return failed
         if status.denied:
-            return its.refused_seconds, Opinion(False, status.reason)
+            return settings.refused_seconds, AuthorizerDecision(False, status.reason)
         if status.allowed:
-            return its.allowed_seconds, Opinion(True, status.reason)
-        return its.refused_seconds, Opinion(None, status.reason)
+            return settings.allowed_seconds, AuthorizerDecision(True, status.reason)
+        return settings.refused_seconds, AuthorizerDecision(None, status.reason)
 
 
-def _key(spec: Object) -> bytes:
+def _build_cache_key(spec: Object) -> bytes:
     return orjson.dumps(spec, option=orjson.OPT_SORT_KEYS)
 
 
-def review_spec(who: Identity, asked: Attributes) -> Object:
+def build_review_spec(identity: Identity, attributes: RequestAttributes) -> Object:
     """The spec of the SubjectAccessReview for a request."""
-    spec: Object = {"user": who.user, "uid": who.uid, "groups": list(who.groups), "extra": who.extra}
-    if asked.path:
-        about: Object = {"path": asked.path, "verb": str(asked.verb)}
-        return {key: value for key, value in spec.items() if value} | {"nonResourceAttributes": about}
+    spec: Object = {
+        "user": identity.user,
+        "uid": identity.uid,
+        "groups": list(identity.groups),
+        "extra": identity.extra,
+    }
+    if attributes.path:
+        review_attributes: Object = {"path": attributes.path, "verb": str(attributes.verb)}
+        return {key: value for key, value in spec.items() if value} | {"nonResourceAttributes": review_attributes}
     names = ("namespace", "verb", "group", "version", "resource", "subresource", "name")
-    about = {name: str(value) for name in names if (value := getattr(asked, name))}
-    if asked.fields:
-        terms = [{"key": name, "operator": "In", "values": [value]} for name, value in asked.fields]
-        about["fieldSelector"] = {"requirements": terms}
-    return {key: value for key, value in spec.items() if value} | {"resourceAttributes": about}
+    review_attributes = {name: str(value) for name in names if (value := getattr(attributes, name))}
+    if attributes.fields:
+        terms = [{"key": name, "operator": "In", "values": [value]} for name, value in attributes.fields]
+        review_attributes["fieldSelector"] = {"requirements": terms}
+    return {key: value for key, value in spec.items() if value} | {"resourceAttributes": review_attributes}

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.bootstrap.roles import EVENTS, READ, Row, binding, cluster_role
+from orchestrator.apiserver.bootstrap.roles import EVENTS, READ, RuleRow, build_cluster_role, build_cluster_role_binding
 
-ALL_READ: Row = (READ, "*", "*")
+ALL_READ: RuleRow = (READ, "*", "*")
 
-CONTROLLERS: dict[str, tuple[Row, ...]] = {
+CONTROLLERS: dict[str, tuple[RuleRow, ...]] = {
     "apiservice-registration-controller": (
         ("create delete get list watch", "apiregistration.k8s.io", "apiservices"),
         (READ, "apiextensions.k8s.io", "customresourcedefinitions"),
@@ -284,18 +284,18 @@ CONTROLLERS: dict[str, tuple[Row, ...]] = {
 }
 
 
-def controller_roles() -> list[Object]:
+def build_controller_roles() -> list[Object]:
     """The ClusterRole and ClusterRoleBinding of each controller."""
-    made: list[Object] = []
+    objects: list[Object] = []
     for name, rows in CONTROLLERS.items():
         role = f"system:controller:{name}"
-        made.append(cluster_role(role, tuple(map(_may_patch, rows))))
-        made.append(binding(role, role, (("ServiceAccount", f"kube-system/{name}"),)))
-    return made
+        objects.append(build_cluster_role(role, tuple(map(_add_patch_verb, rows))))
+        objects.append(build_cluster_role_binding(role, role, (("ServiceAccount", f"kube-system/{name}"),)))
+    return objects
 
 
-def _may_patch(row: Row) -> Row:
+def _add_patch_verb(row: RuleRow) -> RuleRow:
     """Add ``patch`` wherever upstream grants ``update``: Podium's controllers send patches, upstream's updates."""
     verbs, group, resources = row
-    words = verbs.split()
-    return (f"{verbs} patch", group, resources) if "update" in words and "patch" not in words else row
+    verb_list = verbs.split()
+    return (f"{verbs} patch", group, resources) if "update" in verb_list and "patch" not in verb_list else row

@@ -69,35 +69,42 @@ OBSOLETE = ("endpoint-controller", "workload-leader-election")
 """Flow schemas of earlier versions, which are deleted unless their users changed them."""
 
 
-def flow_control() -> list[Object]:
-    return [*(level(*row) for row in LEVELS), *special_levels(), *(schema(*row) for row in SCHEMAS)]
+def build_flow_control_objects() -> list[Object]:
+    return [
+        *(build_limited_level(*row) for row in LEVELS),
+        *build_special_levels(),
+        *(build_flow_schema(*row) for row in SCHEMAS),
+    ]
 
 
-def level(name: str, shares: int, lendable: int, queues: int, hand: int) -> Object:
+def build_limited_level(name: str, shares: int, lendable: int, queues: int, hand: int) -> Object:
     queuing = {"queues": queues, "handSize": hand, "queueLengthLimit": QUEUE_LENGTH}
     response = {"type": "Queue", "queuing": queuing}
     limited = {"nominalConcurrencyShares": shares, "lendablePercent": lendable, "limitResponse": response}
-    return level_object(name, {"type": "Limited", "limited": limited})
+    return build_priority_level(name, {"type": "Limited", "limited": limited})
 
 
-def special_levels() -> list[Object]:
+def build_special_levels() -> list[Object]:
     exempt = {"type": "Exempt", "exempt": {"nominalConcurrencyShares": 0, "lendablePercent": 0}}
     limited = {"nominalConcurrencyShares": 5, "lendablePercent": 0, "limitResponse": {"type": "Reject"}}
-    return [level_object("exempt", exempt), level_object("catch-all", {"type": "Limited", "limited": limited})]
+    return [
+        build_priority_level("exempt", exempt),
+        build_priority_level("catch-all", {"type": "Limited", "limited": limited}),
+    ]
 
 
-def level_object(name: str, spec: Object) -> Object:
+def build_priority_level(name: str, spec: Object) -> Object:
     meta = flow_metadata(name)
     return {"apiVersion": FLOW, "kind": "PriorityLevelConfiguration", "metadata": meta, "spec": spec, "status": {}}
 
 
-def schema(
-    name: str, priority_level: str, precedence: int, method: str, who: Subjects, about: tuple[Object, ...]
+def build_flow_schema(
+    name: str, priority_level: str, precedence: int, method: str, subjects: Subjects, policy_rules: tuple[Object, ...]
 ) -> Object:
-    rules: Object = {"subjects": [subject(kind, value) for kind, value in who]}
+    rules: Object = {"subjects": [build_flow_subject(kind, value) for kind, value in subjects]}
     for key, marker in (("resourceRules", "resources"), ("nonResourceRules", "nonResourceURLs")):
-        if found := [rule for rule in about if marker in rule]:
-            rules[key] = found
+        if matching_rules := [rule for rule in policy_rules if marker in rule]:
+            rules[key] = matching_rules
     spec: Object = {
         "priorityLevelConfiguration": {"name": priority_level},
         "matchingPrecedence": precedence,
@@ -108,7 +115,7 @@ def schema(
     return {"apiVersion": FLOW, "kind": "FlowSchema", "metadata": flow_metadata(name), "spec": spec, "status": {}}
 
 
-def subject(kind: str, value: str) -> Object:
+def build_flow_subject(kind: str, value: str) -> Object:
     if kind == "ServiceAccount":
         namespace, _, name = value.partition("/")
         return {"kind": kind, "serviceAccount": {"namespace": namespace, "name": name}}
@@ -119,18 +126,18 @@ def flow_metadata(name: str) -> Object:
     return {"name": name, "annotations": {AUTO_UPDATE: "true"}}
 
 
-def is_default(stored: Object) -> bool:
+def is_auto_updated(stored: Object) -> bool:
     """Whether the object has the ``AUTO_UPDATE`` annotation, so that the server resets its spec to the default."""
     return (stored["metadata"].get("annotations") or {}).get(AUTO_UPDATE) == "true"
 
 
-def corrections(held: Iterable[Value]) -> list[Change]:
+def plan_flow_control_updates(stored_values: Iterable[Value]) -> list[Change]:
     """Pure: the writes that bring default objects of an earlier version up to date."""
-    wanted = {(obj["kind"], obj["metadata"]["name"]): obj["spec"] for obj in flow_control()}
+    wanted = {(obj["kind"], obj["metadata"]["name"]): obj["spec"] for obj in build_flow_control_objects()}
     changes = []
-    for value in held:
+    for value in stored_values:
         stored = encoded_of(value).decode()
-        if not is_default(stored):
+        if not is_auto_updated(stored):
             continue
         name = stored["metadata"]["name"]
         spec = wanted.get((stored["kind"], name))

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from orchestrator.api.apiregistration import built_in_services
-from orchestrator.apimachinery.addresses import networks_of
+from orchestrator.api.apiregistration import build_built_in_api_services
+from orchestrator.apimachinery.addresses import parse_networks
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.aggregation.front_proxy import configuration
-from orchestrator.apiserver.bootstrap.controller_roles import controller_roles
-from orchestrator.apiserver.bootstrap.endpoints import NAME, NAMESPACE, Server, api_endpoints
-from orchestrator.apiserver.bootstrap.flow_control import flow_control
-from orchestrator.apiserver.bootstrap.roles import RBAC, metadata, roles_and_bindings
+from orchestrator.apiserver.aggregation.front_proxy import build_auth_config_data
+from orchestrator.apiserver.bootstrap.controller_roles import build_controller_roles
+from orchestrator.apiserver.bootstrap.endpoints import NAME, NAMESPACE, ServerAddress, build_api_endpoints
+from orchestrator.apiserver.bootstrap.flow_control import build_flow_control_objects
+from orchestrator.apiserver.bootstrap.roles import RBAC, build_rbac_metadata, build_roles_and_bindings
 from orchestrator.apiserver.config import ServerConfig
 
 NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
@@ -19,20 +19,20 @@ AUTH_CONFIG = "extension-apiserver-authentication"
 def bootstrap_objects(config: ServerConfig, client_ca: str = "") -> list[Object]:
     """All bootstrap objects, namespaces first. ``client_ca``: the CA for client certificates, as PEM."""
     return [
-        *(namespace(name) for name in NAMESPACES),
-        *roles_and_bindings(),
-        *controller_roles(),
-        *priority_classes(),
-        *api_service(config),
-        auth_config(configuration(client_ca, config.front_proxy)),
-        *auth_reader(),
-        service_cidr(config),
-        *built_in_services().values(),
-        *flow_control(),
+        *(build_namespace(name) for name in NAMESPACES),
+        *build_roles_and_bindings(),
+        *build_controller_roles(),
+        *build_priority_classes(),
+        *build_api_service(config),
+        build_auth_config_map(build_auth_config_data(client_ca, config.front_proxy)),
+        *build_auth_reader_role(),
+        build_service_cidr(config),
+        *build_built_in_api_services().values(),
+        *build_flow_control_objects(),
     ]
 
 
-def namespace(name: str) -> Object:
+def build_namespace(name: str) -> Object:
     return {
         "apiVersion": "v1",
         "kind": "Namespace",
@@ -42,7 +42,7 @@ def namespace(name: str) -> Object:
     }
 
 
-def priority_classes() -> list[Object]:
+def build_priority_classes() -> list[Object]:
     table = (
         ("system-cluster-critical", 2_000_000_000, "Used for system critical pods that must run in the cluster."),
         (
@@ -66,10 +66,10 @@ def priority_classes() -> list[Object]:
 
 def service_address(config: ServerConfig) -> str:
     """The ClusterIP of the Service ``default/kubernetes``: the first address of the service range."""
-    return str(networks_of(config.service_cidr)[0][1])
+    return str(parse_networks(config.service_cidr)[0][1])
 
 
-def api_service(config: ServerConfig) -> list[Object]:
+def build_api_service(config: ServerConfig) -> list[Object]:
     """The Service ``default/kubernetes`` and its endpoints, with this server's address only.
 
     ``EndpointReconciler`` adds the addresses of other API servers.
@@ -92,19 +92,19 @@ def api_service(config: ServerConfig) -> list[Object]:
         },
         "status": {"loadBalancer": {}},
     }
-    return [service, *api_endpoints([Server(config.advertise_port, config.advertise_address)])]
+    return [service, *build_api_endpoints([ServerAddress(config.advertise_port, config.advertise_address)])]
 
 
-def auth_config(data: dict[str, str]) -> Object:
+def build_auth_config_map(data: dict[str, str]) -> Object:
     """The ConfigMap that tells aggregated API servers which CAs sign the certificates of clients and of this server."""
     meta = {"name": AUTH_CONFIG, "namespace": "kube-system"}
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": data}
 
 
-def auth_reader() -> list[Object]:
+def build_auth_reader_role() -> list[Object]:
     name = f"{AUTH_CONFIG}-reader"
     rule: Object = {"apiGroups": [""], "resourceNames": [AUTH_CONFIG], "resources": ["configmaps"]}
-    meta = metadata(name) | {"namespace": "kube-system"}
+    meta = build_rbac_metadata(name) | {"namespace": "kube-system"}
     role = {
         "apiVersion": f"{RBAC}/v1",
         "kind": "Role",
@@ -115,25 +115,25 @@ def auth_reader() -> list[Object]:
     binding = {
         "apiVersion": f"{RBAC}/v1",
         "kind": "RoleBinding",
-        "metadata": metadata(f"system::{name}") | {"namespace": "kube-system"},
+        "metadata": build_rbac_metadata(f"system::{name}") | {"namespace": "kube-system"},
         "roleRef": {"apiGroup": RBAC, "kind": "Role", "name": name},
         "subjects": [{"apiGroup": RBAC, "kind": "User", "name": user} for user in users],
     }
     return [role, binding]
 
 
-def widened(held: Object, wanted: Object) -> Object | None:
+def add_second_ip_family(stored: Object, wanted: Object) -> Object | None:
     """The default ServiceCIDR of a cluster that has got a second IP family; None if nothing changes."""
-    before, after = held["spec"]["cidrs"], wanted["spec"]["cidrs"]
-    return {**held, "spec": wanted["spec"]} if len(after) == 2 and before == after[:1] else None
+    before, after = stored["spec"]["cidrs"], wanted["spec"]["cidrs"]
+    return {**stored, "spec": wanted["spec"]} if len(after) == 2 and before == after[:1] else None
 
 
-def service_cidr(config: ServerConfig) -> Object:
+def build_service_cidr(config: ServerConfig) -> Object:
     return {
         "apiVersion": "networking.k8s.io/v1",
         "kind": "ServiceCIDR",
         "metadata": {"name": "kubernetes", "finalizers": ["networking.k8s.io/service-cidr-finalizer"]},
-        "spec": {"cidrs": [str(network) for network in networks_of(config.service_cidr)]},
+        "spec": {"cidrs": [str(network) for network in parse_networks(config.service_cidr)]},
         "status": {
             "conditions": [
                 {

@@ -11,11 +11,11 @@ READ = "get list watch"
 WRITE = "create delete deletecollection patch update"
 EVENTS = ("create patch update", " events.k8s.io", "events")
 
-Row = tuple[str, str, str]
+RuleRow = tuple[str, str, str]
 """A rule: verbs, API groups ("" is the core group) and resources, each separated by spaces. For non-resource URLs the
 group is "url" and the paths follow."""
 
-POD_POKE = "pods/attach pods/exec pods/portforward pods/proxy"
+POD_CONNECT_SUBRESOURCES = "pods/attach pods/exec pods/portforward pods/proxy"
 CORE_EDIT = (
     "configmaps events persistentvolumeclaims replicationcontrollers replicationcontrollers/scale "
     "secrets serviceaccounts services services/proxy"
@@ -31,7 +31,7 @@ VIEW_CORE = (
     "namespaces"
 )
 
-AGGREGATE_VIEW: tuple[Row, ...] = (
+AGGREGATE_VIEW: tuple[RuleRow, ...] = (
     (READ, "", VIEW_CORE),
     (READ, "discovery.k8s.io", "endpointslices"),
     (
@@ -46,10 +46,10 @@ AGGREGATE_VIEW: tuple[Row, ...] = (
     (READ, "networking.k8s.io", "ingresses ingresses/status networkpolicies"),
     (READ, "resource.k8s.io", "resourceclaims resourceclaims/status resourceclaimtemplates"),
 )
-AGGREGATE_EDIT: tuple[Row, ...] = (
-    (READ, "", f"{POD_POKE} secrets services/proxy"),
+AGGREGATE_EDIT: tuple[RuleRow, ...] = (
+    (READ, "", f"{POD_CONNECT_SUBRESOURCES} secrets services/proxy"),
     ("impersonate", "", "serviceaccounts"),
-    (WRITE, "", f"pods {POD_POKE}"),
+    (WRITE, "", f"pods {POD_CONNECT_SUBRESOURCES}"),
     ("create", "", "pods/eviction"),
     (WRITE, "", f"{CORE_EDIT}"),
     ("create", "", "serviceaccounts/token"),
@@ -61,16 +61,16 @@ AGGREGATE_EDIT: tuple[Row, ...] = (
     (READ + " " + WRITE, "coordination.k8s.io", "leases"),
     (WRITE, "resource.k8s.io", "resourceclaims resourceclaimtemplates"),
 )
-AGGREGATE_ADMIN: tuple[Row, ...] = (
+AGGREGATE_ADMIN: tuple[RuleRow, ...] = (
     ("create", "authorization.k8s.io", "localsubjectaccessreviews"),
     (READ + " " + WRITE, RBAC, "roles rolebindings"),
 )
 
-REVIEWS: Row = ("create", "authorization.k8s.io", "selfsubjectaccessreviews selfsubjectrulesreviews")
+REVIEWS: RuleRow = ("create", "authorization.k8s.io", "selfsubjectaccessreviews selfsubjectrulesreviews")
 DISCOVERY_PATHS = "/api /api/* /apis /apis/* /healthz /livez /openapi /openapi/* /readyz /version /version/"
 PUBLIC_PATHS = "/healthz /livez /readyz /version /version/"
 
-COMPONENTS: dict[str, tuple[Row, ...]] = {
+COMPONENTS: dict[str, tuple[RuleRow, ...]] = {
     "cluster-admin": (("*", "*", "*"), ("*", "url", "*")),
     "system:discovery": (("get", "url", DISCOVERY_PATHS),),
     "system:public-info-viewer": (("get", "url", PUBLIC_PATHS),),
@@ -169,7 +169,7 @@ COMPONENTS: dict[str, tuple[Row, ...]] = {
     ),
 }
 
-NODE: tuple[Row, ...] = (
+NODE: tuple[RuleRow, ...] = (
     ("create", "authentication.k8s.io", "tokenreviews"),
     ("create", "authorization.k8s.io", "localsubjectaccessreviews subjectaccessreviews"),
     (READ, "", "services"),
@@ -223,69 +223,69 @@ BINDINGS: tuple[tuple[str, str, tuple[tuple[str, str], ...]], ...] = (
 )
 
 
-def rule(row: Row) -> Object:
+def build_policy_rule(row: RuleRow) -> Object:
     verbs, groups, names = row
     if groups == "url":
         return {"nonResourceURLs": names.split(), "verbs": verbs.split()}
     return {"apiGroups": groups.split(" "), "resources": names.split(), "verbs": verbs.split()}
 
 
-def metadata(name: str, **more: object) -> Object:
+def build_rbac_metadata(name: str, **labels: object) -> Object:
     return {
         "name": name,
         "annotations": {AUTO_UPDATE: "true"},
-        "labels": {"kubernetes.io/bootstrapping": "rbac-defaults", **more},
+        "labels": {"kubernetes.io/bootstrapping": "rbac-defaults", **labels},
     }
 
 
-def cluster_role(name: str, rows: tuple[Row, ...], **labels: object) -> Object:
+def build_cluster_role(name: str, rows: tuple[RuleRow, ...], **labels: object) -> Object:
     return {
         "apiVersion": f"{RBAC}/v1",
         "kind": "ClusterRole",
-        "metadata": metadata(name, **labels),
-        "rules": [rule(row) for row in rows],
+        "metadata": build_rbac_metadata(name, **labels),
+        "rules": [build_policy_rule(row) for row in rows],
     }
 
 
-def aggregated_role(name: str, rows: tuple[Row, ...], label: str, **labels: object) -> Object:
+def build_aggregated_role(name: str, rows: tuple[RuleRow, ...], label: str, **labels: object) -> Object:
     """A ClusterRole with an aggregation rule. Its rules are complete, so the aggregation controller changes nothing."""
-    role = cluster_role(name, rows, **labels)
+    role = build_cluster_role(name, rows, **labels)
     selector = {"matchLabels": {f"{RBAC}/aggregate-to-{label}": "true"}}
     return role | {"aggregationRule": {"clusterRoleSelectors": [selector]}}
 
 
-def binding(name: str, role: str, subjects: tuple[tuple[str, str], ...]) -> Object:
+def build_cluster_role_binding(name: str, role: str, subjects: tuple[tuple[str, str], ...]) -> Object:
     return {
         "apiVersion": f"{RBAC}/v1",
         "kind": "ClusterRoleBinding",
-        "metadata": metadata(name),
+        "metadata": build_rbac_metadata(name),
         "roleRef": {"apiGroup": RBAC, "kind": "ClusterRole", "name": role},
-        "subjects": [subject(kind, who) for kind, who in subjects],
+        "subjects": [build_rbac_subject(kind, subject_name) for kind, subject_name in subjects],
     }
 
 
-def subject(kind: str, who: str) -> Object:
+def build_rbac_subject(kind: str, subject_name: str) -> Object:
     if kind == "ServiceAccount":
-        namespace, _, name = who.partition("/")
+        namespace, _, name = subject_name.partition("/")
         return {"kind": kind, "name": name, "namespace": namespace}
-    return {"apiGroup": RBAC, "kind": kind, "name": who}
+    return {"apiGroup": RBAC, "kind": kind, "name": subject_name}
 
 
-def user_facing() -> list[Object]:
+def build_user_facing_roles() -> list[Object]:
     """The ClusterRoles admin, edit and view, and the three roles that are aggregated to them."""
     to_admin, to_edit, to_view = (f"{RBAC}/aggregate-to-{name}" for name in ("admin", "edit", "view"))
     yes = "true"
     return [
-        aggregated_role("admin", AGGREGATE_ADMIN + AGGREGATE_EDIT + AGGREGATE_VIEW, "admin"),
-        aggregated_role("edit", AGGREGATE_EDIT + AGGREGATE_VIEW, "edit", **{to_admin: yes}),
-        aggregated_role("view", AGGREGATE_VIEW, "view", **{to_edit: yes}),
-        cluster_role("system:aggregate-to-admin", AGGREGATE_ADMIN, **{to_admin: yes}),
-        cluster_role("system:aggregate-to-edit", AGGREGATE_EDIT, **{to_edit: yes}),
-        cluster_role("system:aggregate-to-view", AGGREGATE_VIEW, **{to_view: yes}),
+        build_aggregated_role("admin", AGGREGATE_ADMIN + AGGREGATE_EDIT + AGGREGATE_VIEW, "admin"),
+        build_aggregated_role("edit", AGGREGATE_EDIT + AGGREGATE_VIEW, "edit", **{to_admin: yes}),
+        build_aggregated_role("view", AGGREGATE_VIEW, "view", **{to_edit: yes}),
+        build_cluster_role("system:aggregate-to-admin", AGGREGATE_ADMIN, **{to_admin: yes}),
+        build_cluster_role("system:aggregate-to-edit", AGGREGATE_EDIT, **{to_edit: yes}),
+        build_cluster_role("system:aggregate-to-view", AGGREGATE_VIEW, **{to_view: yes}),
     ]
 
 
-def roles_and_bindings() -> list[Object]:
-    roles = [cluster_role(name, rows) for name, rows in COMPONENTS.items()]
-    bindings = [binding(name, role, subjects) for name, role, subjects in BINDINGS]
-    return [*user_facing(), *roles, cluster_role("system:node", NODE), *bindings]
+def build_roles_and_bindings() -> list[Object]:
+    roles = [build_cluster_role(name, rows) for name, rows in COMPONENTS.items()]
+    bindings = [build_cluster_role_binding(name, role, subjects) for name, role, subjects in BINDINGS]
+    return [*build_user_facing_roles(), *roles, build_cluster_role("system:node", NODE), *bindings]

@@ -2,8 +2,8 @@
 
 Definitions without such a webhook never come here: ``versions`` converts their objects. In reading order:
 
-- ``review``: the ConversionReview and the checks of its answer
-- ``converter``: converts objects, many in one review, and keeps the results
+- ``review``: the ConversionReview and the checks of its response
+- ``converter``: converts objects, many in one review, and caches the results
 - ``reading``: the store as the handlers of reads and watches see it, with every object in the requested version
 - ``views``: the versions in which admission looks at an object
 

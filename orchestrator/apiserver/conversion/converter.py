@@ -9,14 +9,20 @@ from functools import lru_cache
 import msgspec
 import orjson
 
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import ConversionWebhook, CustomResource
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.encoded import Encoded, Object, encode
+from orchestrator.apimachinery.encoded import EncodedObject, Object, encode
 from orchestrator.apiserver.admission.webhooks.client import WebhookClient
-from orchestrator.apiserver.admission.webhooks.configurations import Address
+from orchestrator.apiserver.admission.webhooks.configurations import WebhookAddress
 from orchestrator.apiserver.admission.webhooks.refusals import CallFailed
-from orchestrator.apiserver.conversion.review import UNKNOWN_VERSION, ConversionFailed, answer, question, title
+from orchestrator.apiserver.conversion.review import (
+    UNKNOWN_VERSION,
+    ConversionFailed,
+    encode_conversion_request,
+    format_group_version_kind,
+    parse_conversion_response,
+)
 from orchestrator.apiserver.storage import encoded_of
 from orchestrator.apiserver.uids import new_uid
 from orchestrator.store.protocol import Value
@@ -26,42 +32,44 @@ TIMEOUT_SECONDS = 30
 MAX_OBJECTS = 500
 """The most objects in one ConversionReview. Longer lists are split over several reviews."""
 MAX_REVIEW_BYTES = 4 * 1024 * 1024
-"""The maximum JSON size of the objects in one review; a larger object is sent alone. The client refuses answers of 16
+"""The maximum JSON size of the objects in one review; a larger object is sent alone. The client refuses responses of 16
 MiB."""
-MAX_KEPT_BYTES = 32 * 1024 * 1024
+MAX_CACHED_BYTES = 32 * 1024 * 1024
 """The size limit of the cache of converted objects, which saves watches and repeated reads from converting a revision
 twice. The oldest entries are evicted first."""
 
 
-class Converter:
-    """One per server."""
+class WebhookConverter:
+    """Converts custom objects by their conversion webhook, and caches the results. Each server has one."""
 
-    def __init__(self, client: WebhookClient, kinds: Catalog, source: random.Random) -> None:
+    def __init__(self, client: WebhookClient, kinds: ResourceCatalog, source: random.Random) -> None:
         self._client = client
         self._kinds = kinds
         self._random = source
-        self._kept: dict[tuple[str, int, str], Encoded] = {}
+        self._cache: dict[tuple[str, int, str], EncodedObject] = {}
         """The converted objects by key, revision and apiVersion. The cache is cleared when a definition changes."""
-        self._kept_bytes = 0
+        self._cached_bytes = 0
         self._generation = kinds.generation
 
     async def convert(self, resource: CustomResource, objects: Sequence[Object]) -> list[Object]:
-        """The objects in the version of ``resource``. Raises ``StatusError`` if the webhook gives no valid answer.
+        """The objects in the version of ``resource``. Raises ``StatusError`` if the webhook gives no valid response.
 
         The result can share parts with the given objects, which are not changed.
         """
-        wanted, made = resource.api_version, list(objects)
-        places = [place for place, obj in enumerate(objects) if obj["apiVersion"] != wanted]
+        api_version, results = resource.api_version, list(objects)
+        places = [place for place, obj in enumerate(objects) if obj["apiVersion"] != api_version]
         texts = [orjson.dumps(objects[place]) for place in places]
-        for part in parts([len(text) for text in texts]):
-            found = await self._asked(
-                resource, [objects[places[each]] for each in part], [texts[each] for each in part]
+        for batch in split_into_reviews([len(text) for text in texts]):
+            converted = await self._call_webhook(
+                resource, [objects[places[index]] for index in batch], [texts[index] for index in batch]
             )
-            for each, obj in zip(part, found, strict=True):
-                made[places[each]] = resource.converted(obj)
-        return made
+            for index, obj in zip(batch, converted, strict=True):
+                results[places[index]] = resource.prune_converted(obj)
+        return results
 
-    async def _asked(self, resource: CustomResource, objects: Sequence[Object], texts: Sequence[bytes]) -> list[Object]:
+    async def _call_webhook(
+        self, resource: CustomResource, objects: Sequence[Object], texts: Sequence[bytes]
+    ) -> list[Object]:
         """Convert ``objects`` with one call of the webhook. ``texts`` are the same objects as JSON."""
         webhook = resource.webhook
         assert webhook is not None
@@ -69,74 +77,74 @@ class Converter:
         try:
             if not webhook.version:
                 raise ConversionFailed(f"failed: {UNKNOWN_VERSION}")
-            body = question(webhook.version, uid, resource.api_version, texts)
-            reply = await self._client.post(_address(webhook), TIMEOUT_SECONDS, body)
-            return answer(reply, webhook.version, uid, resource.api_version, objects)
+            body = encode_conversion_request(webhook.version, uid, resource.api_version, texts)
+            reply = await self._client.post(_get_webhook_address(webhook), TIMEOUT_SECONDS, body)
+            return parse_conversion_response(reply, webhook.version, uid, resource.api_version, objects)
         except CallFailed as failure:
-            raise failed(objects[0], f"failed: {failure.reason}") from failure
+            raise conversion_failed_error(objects[0], f"failed: {failure.reason}") from failure
         except ConversionFailed as failure:
-            raise failed(objects[0], failure.reason) from failure
+            raise conversion_failed_error(objects[0], failure.reason) from failure
 
     # Stored values
 
-    def kept(self, resource: CustomResource, value: Value) -> Object | None:
-        """The object of a stored value in the version of ``resource``. None: the webhook has to be asked."""
-        found = self._keeping().get((value.key, value.mod_revision, resource.api_version))
-        if found is not None:
-            return found.decode()
-        obj = resource.current(encoded_of(value).decode())
+    def get_without_webhook(self, resource: CustomResource, value: Value) -> Object | None:
+        """The object of a stored value in the version of ``resource``; None if that needs a call of the webhook."""
+        cached = self._get_current_cache().get((value.key, value.mod_revision, resource.api_version))
+        if cached is not None:
+            return cached.decode()
+        obj = resource.normalize_stored(encoded_of(value).decode())
         return obj if obj["apiVersion"] == resource.api_version else None
 
-    async def value(self, resource: CustomResource, value: Value) -> Object:
+    async def convert_value(self, resource: CustomResource, value: Value) -> Object:
         """The object of one stored value, in the version of ``resource``."""
-        found = await self.values(resource, [value])
-        return encoded_of(found[0]).decode()
+        converted = await self.convert_values(resource, [value])
+        return encoded_of(converted[0]).decode()
 
-    async def values(self, resource: CustomResource, values: Sequence[Value]) -> list[Value]:
+    async def convert_values(self, resource: CustomResource, values: Sequence[Value]) -> list[Value]:
         """Stored values with their objects in the version of ``resource``. Those that need the webhook share a call."""
-        made: list[Encoded | None] = []
+        results: list[EncodedObject | None] = []
         sources: dict[int, Object] = {}
-        kept, wanted = self._keeping(), resource.api_version
+        cache, api_version = self._get_current_cache(), resource.api_version
         for place, value in enumerate(values):
-            found = kept.get((value.key, value.mod_revision, wanted))
-            if found is None:
-                obj = resource.current(encoded_of(value).decode())
-                if obj["apiVersion"] == wanted:
-                    found = encode(obj, value.mod_revision)
+            result = cache.get((value.key, value.mod_revision, api_version))
+            if result is None:
+                obj = resource.normalize_stored(encoded_of(value).decode())
+                if obj["apiVersion"] == api_version:
+                    result = encode(obj, value.mod_revision)
                 else:
                     sources[place] = obj
-            made.append(found)
+            results.append(result)
         if sources:
             generation = self._kinds.generation
             converted = await self.convert(resource, list(sources.values()))
             for place, obj in zip(sources, converted, strict=True):
-                made[place] = encoded = encode(obj, values[place].mod_revision)
+                results[place] = encoded = encode(obj, values[place].mod_revision)
                 if generation == self._kinds.generation:
-                    self._keep((values[place].key, values[place].mod_revision, wanted), encoded)
+                    self._add_to_cache((values[place].key, values[place].mod_revision, api_version), encoded)
         return [
-            value if found is None else msgspec.structs.replace(value, parts=found.parts())
-            for value, found in zip(values, made, strict=True)
+            value if result is None else msgspec.structs.replace(value, parts=result.parts())
+            for value, result in zip(values, results, strict=True)
         ]
 
-    def _keeping(self) -> dict[tuple[str, int, str], Encoded]:
+    def _get_current_cache(self) -> dict[tuple[str, int, str], EncodedObject]:
         """The cache of converted objects. It is cleared after a definition changed, since the webhook may have
         changed."""
         if self._generation != self._kinds.generation:
             self._generation = self._kinds.generation
-            self._kept.clear()
-            self._kept_bytes = 0
-        return self._kept
+            self._cache.clear()
+            self._cached_bytes = 0
+        return self._cache
 
-    def _keep(self, key: tuple[str, int, str], encoded: Encoded) -> None:
-        kept = self._keeping()
-        before = kept.pop(key, None)
-        self._kept_bytes += _size(encoded) - (0 if before is None else _size(before))
-        kept[key] = encoded
-        while self._kept_bytes > MAX_KEPT_BYTES:
-            self._kept_bytes -= _size(kept.pop(next(iter(kept))))
+    def _add_to_cache(self, key: tuple[str, int, str], encoded: EncodedObject) -> None:
+        cache = self._get_current_cache()
+        before = cache.pop(key, None)
+        self._cached_bytes += _count_encoded_bytes(encoded) - (0 if before is None else _count_encoded_bytes(before))
+        cache[key] = encoded
+        while self._cached_bytes > MAX_CACHED_BYTES:
+            self._cached_bytes -= _count_encoded_bytes(cache.pop(next(iter(cache))))
 
 
-def parts(sizes: Sequence[int]) -> Iterator[range]:
+def split_into_reviews(sizes: Sequence[int]) -> Iterator[range]:
     """Pure: the positions of the objects that go into each review, by their sizes in bytes."""
     start = total = 0
     for place, size in enumerate(sizes):
@@ -148,21 +156,23 @@ def parts(sizes: Sequence[int]) -> Iterator[range]:
         yield range(start, len(sizes))
 
 
-def _size(encoded: Encoded) -> int:
+def _count_encoded_bytes(encoded: EncodedObject) -> int:
     return sum(map(len, encoded.parts()))
 
 
 @lru_cache(256)
-def _address_of(config: bytes) -> Address:
-    return Address.of(orjson.loads(config))
+def _parse_client_config(config: bytes) -> WebhookAddress:
+    return WebhookAddress.from_client_config(orjson.loads(config))
 
 
-def _address(webhook: ConversionWebhook) -> Address:
-    return _address_of(orjson.dumps(webhook.client))
+def _get_webhook_address(webhook: ConversionWebhook) -> WebhookAddress:
+    return _parse_client_config(orjson.dumps(webhook.client))
 
 
-def failed(obj: Object, reason: str) -> errors.StatusError:
+def conversion_failed_error(obj: Object, reason: str) -> errors.StatusError:
     """The error for a failed conversion. As upstream, its Status has no ``reason``."""
-    error = errors.status(500, "", f"conversion webhook for {title(obj['apiVersion'], obj['kind'])} {reason}")
+    error = errors.status(
+        500, "", f"conversion webhook for {format_group_version_kind(obj['apiVersion'], obj['kind'])} {reason}"
+    )
     del error.status["reason"]
     return error

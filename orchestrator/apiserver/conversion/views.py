@@ -11,11 +11,11 @@ from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.conversion.converter import Converter
+from orchestrator.apiserver.conversion.converter import WebhookConverter
 from orchestrator.apiserver.writes.write import Write
 
 
-def is_foreign(obj: Object | None, resource: Resource) -> bool:
+def needs_webhook_conversion(obj: Object | None, resource: Resource) -> bool:
     """Whether ``obj`` is in another version than ``resource``, and needs the kind's conversion webhook."""
     return (
         isinstance(resource, CustomResource)
@@ -26,32 +26,32 @@ def is_foreign(obj: Object | None, resource: Resource) -> bool:
     )
 
 
-def missing(write: Write, resources: Iterable[Resource]) -> dict[str, Resource]:
-    """The resources into whose version ``prepare`` has to convert an object of the write first, by apiVersion."""
-    known = write.views or {}
+def find_unprepared_versions(write: Write, resources: Iterable[Resource]) -> dict[str, Resource]:
+    """The resources into whose version ``prepare_views`` has to convert an object of the write first, by apiVersion."""
+    views = write.views or {}
     return {
         resource.api_version: resource
         for resource in resources
         for obj in (write.new, write.old)
-        if is_foreign(obj, resource) and (id(obj), resource.api_version) not in known
+        if needs_webhook_conversion(obj, resource) and (id(obj), resource.api_version) not in views
     }
 
 
-async def prepare(converter: Converter, write: Write, resources: Iterable[Resource]) -> None:
+async def prepare_views(converter: WebhookConverter, write: Write, resources: Iterable[Resource]) -> None:
     """Convert the new and the old object. Raises ``StatusError``."""
-    for version, resource in missing(write, resources).items():
+    for version, resource in find_unprepared_versions(write, resources).items():
         assert isinstance(resource, CustomResource)
-        foreign = [obj for obj in (write.new, write.old) if obj is not None and is_foreign(obj, resource)]
-        made = await converter.convert(resource, foreign)
+        foreign = [obj for obj in (write.new, write.old) if obj is not None and needs_webhook_conversion(obj, resource)]
+        converted = await converter.convert(resource, foreign)
         views = write.views = write.views or {}
-        views.update({(id(obj), version): (obj, view) for obj, view in zip(foreign, made, strict=True)})
+        views.update({(id(obj), version): (obj, view) for obj, view in zip(foreign, converted, strict=True)})
 
 
-def view_of(write: Write, obj: Object | None, resource: Resource) -> Object | None:
+def get_prepared_view(write: Write, obj: Object | None, resource: Resource) -> Object | None:
     """The object, converted if ``resource`` needs that. Raises ``StatusError`` if it is not prepared."""
-    if not is_foreign(obj, resource):
+    if not needs_webhook_conversion(obj, resource):
         return obj
-    found = (write.views or {}).get((id(obj), resource.api_version))
-    if found is None:
+    entry = (write.views or {}).get((id(obj), resource.api_version))
+    if entry is None:
         raise errors.internal(f"the object cannot be converted to {resource.api_version} at this stage")
-    return found[1]
+    return entry[1]

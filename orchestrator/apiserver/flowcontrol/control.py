@@ -10,10 +10,10 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.flowcontrol.levels import Level, Levels
-from orchestrator.apiserver.flowcontrol.schemas import Schema, choose, read_schema
-from orchestrator.apiserver.mirror import Mirror
-from orchestrator.apiserver.rbac import Attributes
+from orchestrator.apiserver.flowcontrol.levels import PriorityLevel, PriorityLevelSet
+from orchestrator.apiserver.flowcontrol.schemas import FlowSchema, match_flow_schema, read_schema
+from orchestrator.apiserver.mirror import ObjectMirror
+from orchestrator.apiserver.rbac import RequestAttributes
 from orchestrator.client.protocol import Identity
 
 GROUP = "flowcontrol.apiserver.k8s.io"
@@ -24,15 +24,15 @@ MAX_CHOICES = 16_384
 """The most cached results of matching requests to FlowSchemas; a full cache is cleared."""
 
 
-class Ticket:
+class FlowTicket:
     """The seat of one request. ``schema`` and ``level`` are None if the FlowSchema or its priority level is missing."""
 
-    __slots__ = ("_control", "_flow", "_held", "level", "schema")
+    __slots__ = ("_control", "_flow", "_seat_level", "level", "schema")
 
-    def __init__(self, control: FlowControl, schema: Schema | None, level: Level | None, flow: str) -> None:
+    def __init__(self, control: FlowControl, schema: FlowSchema | None, level: PriorityLevel | None, flow: str) -> None:
         self._control = control
         self._flow = flow
-        self._held: Level | None = None
+        self._seat_level: PriorityLevel | None = None
         self.schema = schema
         self.level = level
 
@@ -45,71 +45,87 @@ class Ticket:
         """Take a seat if one is free, and return whether it was taken."""
         if self.level is None:
             return True
-        self._held = self._control.levels.take_nowait(self.level)
-        return self._held is not None
+        self._seat_level = self._control.levels.take_nowait(self.level)
+        return self._seat_level is not None
 
     async def take(self) -> None:
         """Wait for a seat. Raises TooManyRequests."""
-        if self.level is not None and self._held is None:
-            self._held = await self._control.levels.take(self.level, self._flow)
+        if self.level is not None and self._seat_level is None:
+            self._seat_level = await self._control.levels.take(self.level, self._flow)
 
-    def leave(self) -> None:
+    def release(self) -> None:
         """Give the seat back. The second call does nothing."""
-        held, self._held = self._held, None
-        if held is not None and self.level is not None:
-            self._control.levels.give(held, self.level)
+        seat_level, self._seat_level = self._seat_level, None
+        if seat_level is not None and self.level is not None:
+            self._control.levels.release(seat_level, self.level)
 
 
 class FlowControl:
-    """``follow`` starts to list and watch the resources added to the mirror. ``total`` is the total number of seats."""
+    """Assigns requests to priority levels by the current FlowSchemas.
 
-    def __init__(self, mirror: Mirror, follow: Callable[[], Awaitable[None]], total: int) -> None:
-        self.levels = Levels(total)
+    ``follow`` starts to list and watch the resources added to the mirror. ``total`` is the total number of seats.
+    """
+
+    def __init__(self, mirror: ObjectMirror, follow: Callable[[], Awaitable[None]], total: int) -> None:
+        self.levels = PriorityLevelSet(total)
         self._mirror = mirror
         self._follow = follow
-        self.note: Callable[[str, Object], None] = lambda name, status: None
+        self.write_status: Callable[[str, Object], None] = lambda name, status: None
         """Writes the status of a FlowSchema, by name. Set by ``Entry``."""
         self._starting = asyncio.Lock()
         self.ready = False
         self._changed = True
-        self._schemas: list[Schema] = []
-        self._choices: dict[tuple[Any, ...], Schema | None] = {}
+        self._schemas: list[FlowSchema] = []
+        self._choices: dict[tuple[Any, ...], FlowSchema | None] = {}
 
     async def start(self) -> None:
         """Start to watch FlowSchemas and PriorityLevelConfigurations. Later calls return at once."""
         async with self._starting:
             if not self.ready:
                 for plural in (SCHEMAS, LEVELS):
-                    self._mirror.add(GROUP, plural)
-                    self._mirror.listen(GROUP, plural, self._note)
+                    self._mirror.add_resource(GROUP, plural)
+                    self._mirror.listen(GROUP, plural, self._on_configuration_changed)
                 await self._follow()
                 self.ready = True
 
-    def _note(self, key: str, before: Object | None, after: Object | None) -> None:
+    def _on_configuration_changed(self, key: str, before: Object | None, after: Object | None) -> None:
         if before is None or after is None or before.get("spec") != after.get("spec"):
             self._changed = True
 
-    def figures(self) -> dict[str, dict[str, int]]:
+    def collect_metrics(self) -> dict[str, dict[str, int]]:
         """The metrics of each level, by its name."""
         if self._changed:
-            self._read()
-        return {name: level.figures() for name, level in self.levels.by_name.items()}
+            self._reload_configuration()
+        return {name: level.collect_metrics() for name, level in self.levels.by_name.items()}
 
-    def ticket(self, who: Identity, asked: Attributes) -> Ticket:
+    def classify_request(self, identity: Identity, attributes: RequestAttributes) -> FlowTicket:
         """Classify a request."""
         if self._changed:
-            self._read()
-        key = (who.user, who.groups, asked.verb, asked.group, asked.full_resource, asked.namespace, asked.path)
+            self._reload_configuration()
+        key = (
+            identity.user,
+            identity.groups,
+            attributes.verb,
+            attributes.group,
+            attributes.full_resource,
+            attributes.namespace,
+            attributes.path,
+        )
         if key not in self._choices:
             if len(self._choices) >= MAX_CHOICES:
                 self._choices.clear()
-            self._choices[key] = choose(self._schemas, who, asked)
+            self._choices[key] = match_flow_schema(self._schemas, identity, attributes)
         schema = self._choices[key]
         if schema is None:
-            return Ticket(self, None, self.levels.by_name.get(CATCH_ALL), who.user)
-        return Ticket(self, schema, self.levels.by_name[schema.level], f"{schema.name}/{schema.flow(who, asked)}")
+            return FlowTicket(self, None, self.levels.by_name.get(CATCH_ALL), identity.user)
+        return FlowTicket(
+            self,
+            schema,
+            self.levels.by_name[schema.level],
+            f"{schema.name}/{schema.get_flow_name(identity, attributes)}",
+        )
 
-    def _read(self) -> None:
+    def _reload_configuration(self) -> None:
         """Reload the priority levels and FlowSchemas from the mirror.
 
         A schema whose level does not exist is ignored, as in Kubernetes.
@@ -117,24 +133,24 @@ class FlowControl:
         self._changed = False
         self._choices.clear()
         self.levels.configure(self._mirror.items(GROUP, LEVELS))
-        found = []
+        schemas = []
         for obj in list(self._mirror.items(GROUP, SCHEMAS)):
             schema = read_schema(obj)
             exists = schema.level in self.levels.by_name
-            found += [schema] if exists else []
-            condition = dangling(schema.level, exists=exists)
-            if not _holds(obj, condition):
-                self.note(schema.name, {"conditions": [condition]})
-        self._schemas = sorted(found, key=lambda schema: (schema.precedence, schema.name))
+            schemas += [schema] if exists else []
+            condition = build_dangling_condition(schema.level, exists=exists)
+            if not _has_condition(obj, condition):
+                self.write_status(schema.name, {"conditions": [condition]})
+        self._schemas = sorted(schemas, key=lambda schema: (schema.precedence, schema.name))
 
 
-def dangling(level: str, *, exists: bool) -> Object:
+def build_dangling_condition(level: str, *, exists: bool) -> Object:
     """The condition that says whether the level of a schema is missing."""
     status, reason, end = ("False", "Found", "and it exists") if exists else ("True", "NotFound", MISSING)
     message = f'This FlowSchema references the PriorityLevelConfiguration object named "{level}" {end}'
     return {"type": "Dangling", "status": status, "reason": reason, "message": message}
 
 
-def _holds(schema: Object, wanted: Object) -> bool:
+def _has_condition(schema: Object, wanted: Object) -> bool:
     conditions = (schema.get("status") or {}).get("conditions") or ()
     return any(wanted.items() <= condition.items() for condition in conditions)

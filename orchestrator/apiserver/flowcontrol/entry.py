@@ -4,53 +4,62 @@ from __future__ import annotations
 
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, encode_part
-from orchestrator.apiserver.call import failure
+from orchestrator.apiserver.call import error_response
 from orchestrator.apiserver.door_messages import Authorize, Authorized
 from orchestrator.apiserver.flowcontrol.control import GROUP, SCHEMAS, FlowControl
-from orchestrator.apiserver.gatekeeper import Gatekeeper
-from orchestrator.apiserver.rbac import SUPERUSERS, Attributes
-from orchestrator.apiserver.writes.requests import Requests
-from orchestrator.client.protocol import ApiRequest, Identity, PatchType, Request, Response, Target, Verb, Want
+from orchestrator.apiserver.gatekeeper import RequestAuthenticator
+from orchestrator.apiserver.rbac import SUPERUSERS, RequestAttributes
+from orchestrator.apiserver.writes.requests import RequestDispatcher
+from orchestrator.client.protocol import (
+    ApiRequest,
+    Identity,
+    PatchType,
+    Request,
+    Response,
+    ResponseDetail,
+    Target,
+    Verb,
+)
 
-ITSELF = Identity("system:apiserver", (SUPERUSERS,))
+API_SERVER_IDENTITY = Identity("system:apiserver", (SUPERUSERS,))
 """The user as which the server writes the status of FlowSchemas."""
 
 
-class Entry:
-    def __init__(self, flows: FlowControl, requests: Requests, gatekeeper: Gatekeeper) -> None:
+class FlowControlGate:
+    def __init__(self, flows: FlowControl, requests: RequestDispatcher, authenticator: RequestAuthenticator) -> None:
         self._flows = flows
         self._requests = requests
-        self._gatekeeper = gatekeeper
-        flows.note = self._note
+        self._authenticator = authenticator
+        flows.write_status = self._write_schema_status
 
-    def defers(self, message: ApiRequest) -> bool:
+    def must_defer(self, message: ApiRequest) -> bool:
         """Whether the message has to wait, because the FlowSchemas and priority levels are not loaded yet."""
         return message.identity.remote and not self._flows.ready
 
-    async def first(self, message: ApiRequest) -> Response:
+    async def start_and_submit(self, message: ApiRequest) -> Response:
         try:
             await self._flows.start()
         except errors.StatusError as error:
-            return failure(error)
-        return await self._requests.one(message)
+            return error_response(error)
+        return await self._requests.serve_request(message)
 
     async def authorize_path(self, message: Authorize) -> Authorized:
         """Authorize a request for a path, once its priority level has a seat."""
         try:
             await self._flows.start()
-            ticket = self._flows.ticket(message.identity, Attributes(message.verb, path=message.path))
+            ticket = self._flows.classify_request(message.identity, RequestAttributes(message.verb, path=message.path))
             await ticket.take()
         except errors.StatusError as error:
             return Authorized(error.status)
         try:
-            found = await self._gatekeeper.authorize_path(message)
+            reply = await self._authenticator.authorize_path(message)
         finally:
-            ticket.leave()
-        return Authorized(found.status, ticket.uids)
+            ticket.release()
+        return Authorized(reply.status, ticket.uids)
 
-    def _note(self, name: str, status: Object) -> None:
+    def _write_schema_status(self, name: str, status: Object) -> None:
         """Write the status of a FlowSchema."""
         target = Target(GROUP, "v1", SCHEMAS, "", name, "status")
         body = encode_part({"status": status})
-        asked = Request(Verb.PATCH, target, body, PatchType.STRATEGIC, want=Want.REVISION)
-        self._requests.one(ApiRequest(ITSELF, asked))
+        request = Request(Verb.PATCH, target, body, PatchType.STRATEGIC, want=ResponseDetail.REVISION)
+        self._requests.serve_request(ApiRequest(API_SERVER_IDENTITY, request))

@@ -18,37 +18,37 @@ from orchestrator.apimachinery.encoded import Object
 
 WAIT_SECONDS = 15.0
 """How long a request waits for a seat: a quarter of its timeout, as in Kubernetes."""
-Turn = asyncio.Future["Level"]
+SeatFuture = asyncio.Future["Level"]
 """The future of a queued request. Its result is the level whose seat the request gets."""
 
 
-class Queue:
+class FairQueue:
     __slots__ = ("served", "waiting")
 
     def __init__(self) -> None:
-        self.waiting: deque[Turn] = deque()
+        self.waiting: deque[SeatFuture] = deque()
         self.served = 0.0
-        """How many requests of this queue were started. An idle queue catches up with ``Level.served`` when it gets a
-        request."""
+        """How many requests of this queue were started. An idle queue catches up with ``PriorityLevel.served`` when it
+        gets a request."""
 
 
-class Level:
-    """``seats`` None: the level is exempt from all limits."""
+class PriorityLevel:
+    """The seats and queues of one priority level. If ``seats`` is None, the level is exempt from all limits."""
 
     def __init__(self, name: str) -> None:
         self.name = name
         self.uid = ""
         self.seats: int | None = None
         self.lendable = 0
-        self.may_borrow: float = 0
+        self.borrowing_limit: float = 0
         self.running = 0
         """Requests that hold a seat of this level, lent ones included."""
         self.lent = 0
         self.borrowed = 0
-        self.hand = 0
-        self.longest = 0
+        self.hand_size = 0
+        self.queue_length_limit = 0
         """How many requests may wait in one queue."""
-        self.queues: list[Queue] = []
+        self.queues: list[FairQueue] = []
         self.waiting = 0
         """The number of requests in the queues, including those that have stopped waiting."""
         self.dispatched = 0
@@ -61,26 +61,26 @@ class Level:
         """Apply a PriorityLevelConfiguration. ``shares`` is the sum of all levels' shares of the ``total`` seats."""
         self.uid, spec = obj["metadata"].get("uid", ""), obj.get("spec") or {}
         exempt = spec.get("type") == "Exempt"
-        its = spec.get("exempt" if exempt else "limited") or {}
-        nominal = math.ceil(total * (its.get("nominalConcurrencyShares") or 0) / shares) if shares else 0
+        settings = spec.get("exempt" if exempt else "limited") or {}
+        nominal = math.ceil(total * (settings.get("nominalConcurrencyShares") or 0) / shares) if shares else 0
         self.seats = None if exempt else nominal
-        self.lendable = round(nominal * (its.get("lendablePercent") or 0) / 100)
-        percent = its.get("borrowingLimitPercent")
-        self.may_borrow = math.inf if percent is None else round(nominal * percent / 100)
-        response = its.get("limitResponse") or {}
+        self.lendable = round(nominal * (settings.get("lendablePercent") or 0) / 100)
+        percent = settings.get("borrowingLimitPercent")
+        self.borrowing_limit = math.inf if percent is None else round(nominal * percent / 100)
+        response = settings.get("limitResponse") or {}
         queuing = (response.get("queuing") or {}) if response.get("type") == "Queue" else {}
-        self.hand, self.longest = queuing.get("handSize") or 0, queuing.get("queueLengthLimit") or 0
-        wanted = queuing.get("queues") or 0
-        self.queues += [Queue() for _ in range(wanted - len(self.queues))]
-        while len(self.queues) > wanted and not self.queues[-1].waiting:
+        self.hand_size, self.queue_length_limit = queuing.get("handSize") or 0, queuing.get("queueLengthLimit") or 0
+        queue_count = queuing.get("queues") or 0
+        self.queues += [FairQueue() for _ in range(queue_count - len(self.queues))]
+        while len(self.queues) > queue_count and not self.queues[-1].waiting:
             self.queues.pop()
 
     @property
-    def idle(self) -> int:
+    def idle_seats(self) -> int:
         """Seats that nobody uses."""
         return 0 if self.seats is None else max(self.seats - self.running, 0)
 
-    def figures(self) -> dict[str, int]:
+    def collect_metrics(self) -> dict[str, int]:
         """The values of the metrics ``apiserver_flowcontrol_*``, by their names."""
         return {
             "nominal_limit_seats": self.seats or 0,
@@ -90,60 +90,60 @@ class Level:
             "rejected_requests_total": self.rejected,
         }
 
-    def enqueue(self, flow: str, turn: Turn) -> bool:
+    def enqueue(self, flow: str, waiter: SeatFuture) -> bool:
         """Let a request wait. False: the queues of its flow are full, or the level has none."""
-        hand = [self.queues[number] for number in dealt(f"{self.name}/{flow}", len(self.queues), self.hand)]
+        hand = [self.queues[number] for number in deal_hand(f"{self.name}/{flow}", len(self.queues), self.hand_size)]
         if not hand:
             return False
-        queue = min(hand, key=lambda one: len(one.waiting))
-        if len(queue.waiting) >= self.longest:
+        queue = min(hand, key=lambda candidate: len(candidate.waiting))
+        if len(queue.waiting) >= self.queue_length_limit:
             return False
         if not queue.waiting:
             queue.served = max(queue.served, self.served)
-        queue.waiting.append(turn)
+        queue.waiting.append(waiter)
         self.waiting += 1
         return True
 
-    def next(self) -> Turn | None:
+    def dequeue(self) -> SeatFuture | None:
         """Dequeue the request that runs next."""
         while self.waiting:
-            queue = min((queue for queue in self.queues if queue.waiting), key=lambda one: one.served)
-            turn = queue.waiting.popleft()
+            queue = min((queue for queue in self.queues if queue.waiting), key=lambda candidate: candidate.served)
+            waiter = queue.waiting.popleft()
             self.waiting -= 1
-            if not turn.done():  # a request that gave up is passed over
+            if not waiter.done():  # a request that gave up is passed over
                 self.served = queue.served
                 queue.served += 1
-                return turn
+                return waiter
         return None
 
 
-class Levels:
+class PriorityLevelSet:
     """All levels of a server. ``total`` is the number of seats that they share."""
 
     def __init__(self, total: int) -> None:
         self._total = total
-        self.by_name: dict[str, Level] = {}
+        self.by_name: dict[str, PriorityLevel] = {}
 
     def configure(self, objects: Iterable[Object]) -> None:
         """Apply the PriorityLevelConfigurations. Requests under way keep their seats."""
-        held = {obj["metadata"]["name"]: obj for obj in objects}
-        shares = sum(map(_shares, held.values()))
-        for name, obj in held.items():
-            self.by_name.setdefault(name, Level(name)).configure(obj, self._total, shares)
-        for name in self.by_name.keys() - held.keys():
+        objects_by_name = {obj["metadata"]["name"]: obj for obj in objects}
+        shares = sum(map(_get_nominal_shares, objects_by_name.values()))
+        for name, obj in objects_by_name.items():
+            self.by_name.setdefault(name, PriorityLevel(name)).configure(obj, self._total, shares)
+        for name in self.by_name.keys() - objects_by_name.keys():
             del self.by_name[name]
         for level in self.by_name.values():
-            self._serve(level)
+            self._dispatch_waiting(level)
 
-    def take_nowait(self, level: Level) -> Level | None:
+    def take_nowait(self, level: PriorityLevel) -> PriorityLevel | None:
         """A free seat: of ``level``, or one that another lends. None: there is none."""
-        if level.seats is None or level.idle:
+        if level.seats is None or level.idle_seats:
             level.running += 1
             level.dispatched += 1
             return level
-        if level.borrowed < level.may_borrow:
+        if level.borrowed < level.borrowing_limit:
             for lender in self.by_name.values():
-                if lender is not level and lender.idle and lender.lent < lender.lendable:
+                if lender is not level and lender.idle_seats and lender.lent < lender.lendable:
                     lender.running += 1
                     lender.lent += 1
                     level.borrowed += 1
@@ -151,71 +151,71 @@ class Levels:
                     return lender
         return None
 
-    async def take(self, level: Level, flow: str) -> Level:
+    async def take(self, level: PriorityLevel, flow: str) -> PriorityLevel:
         """Wait for a seat. Raises TooManyRequests if the queues are full, or none is free in time."""
-        free = self.take_nowait(level)
-        if free is not None:
-            return free
-        turn: Turn = asyncio.get_running_loop().create_future()
-        if not level.enqueue(flow, turn):
+        seat_owner = self.take_nowait(level)
+        if seat_owner is not None:
+            return seat_owner
+        waiter: SeatFuture = asyncio.get_running_loop().create_future()
+        if not level.enqueue(flow, waiter):
             level.rejected += 1
-            raise full()
+            raise queue_full_error()
         try:
-            return await asyncio.wait_for(asyncio.shield(turn), WAIT_SECONDS)
-        except BaseException as given_up:
-            if turn.done() and not turn.cancelled():
-                self.give(turn.result(), level)
-            turn.cancel()
-            if isinstance(given_up, TimeoutError):
+            return await asyncio.wait_for(asyncio.shield(waiter), WAIT_SECONDS)
+        except BaseException as error:
+            if waiter.done() and not waiter.cancelled():
+                self.release(waiter.result(), level)
+            waiter.cancel()
+            if isinstance(error, TimeoutError):
                 level.rejected += 1
-                raise full() from given_up
+                raise queue_full_error() from error
             raise
 
-    def give(self, owner: Level, level: Level) -> None:
+    def release(self, owner: PriorityLevel, level: PriorityLevel) -> None:
         """Give back a seat of ``owner`` that a request of ``level`` held."""
         owner.running -= 1
         if owner is not level:
             owner.lent -= 1
             level.borrowed -= 1
-        self._serve(owner)
-        if owner is not level or owner.idle:
+        self._dispatch_waiting(owner)
+        if owner is not level or owner.idle_seats:
             for other in (level, *self.by_name.values()) if owner.lendable else (level,):
                 if other.waiting:
-                    self._serve(other)
+                    self._dispatch_waiting(other)
 
-    def _serve(self, level: Level) -> None:
+    def _dispatch_waiting(self, level: PriorityLevel) -> None:
         """Start waiting requests while there are seats for them."""
         while level.waiting:
-            free = self.take_nowait(level)
-            if free is None:
+            seat_owner = self.take_nowait(level)
+            if seat_owner is None:
                 return
-            turn = level.next()
-            if turn is None:
+            waiter = level.dequeue()
+            if waiter is None:
                 level.dispatched -= 1
-                free.running -= 1
-                if free is not level:
-                    free.lent -= 1
+                seat_owner.running -= 1
+                if seat_owner is not level:
+                    seat_owner.lent -= 1
                     level.borrowed -= 1
                 return
-            turn.set_result(free)
+            waiter.set_result(seat_owner)
 
 
-def full() -> errors.StatusError:
+def queue_full_error() -> errors.StatusError:
     return errors.too_many_requests("too many requests, please try again later", 1)
 
 
-def _shares(obj: Object) -> int:
+def _get_nominal_shares(obj: Object) -> int:
     spec = obj.get("spec") or {}
-    its: Mapping[str, int] = spec.get("exempt" if spec.get("type") == "Exempt" else "limited") or {}
-    return its.get("nominalConcurrencyShares") or 0
+    settings: Mapping[str, int] = spec.get("exempt" if spec.get("type") == "Exempt" else "limited") or {}
+    return settings.get("nominalConcurrencyShares") or 0
 
 
-def dealt(flow: str, queues: int, hand: int) -> list[int]:
+def deal_hand(flow: str, queues: int, hand: int) -> list[int]:
     """The queues of a flow (shuffle sharding): ``hand`` distinct numbers below ``queues``, the same at every call."""
     rest = int.from_bytes(hashlib.blake2b(flow.encode(), digest_size=16).digest(), "big")
     deck = list(range(queues))
-    chosen = []
+    queue_numbers = []
     for _ in range(min(hand, queues)):
         rest, position = divmod(rest, len(deck))
-        chosen.append(deck.pop(position))
-    return chosen
+        queue_numbers.append(deck.pop(position))
+    return queue_numbers

@@ -6,13 +6,13 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.rbac import Attributes, path_matches
+from orchestrator.apiserver.rbac import RequestAttributes, path_matches
 from orchestrator.client.protocol import Identity
 
 ACCOUNT = "system:serviceaccount:"
 
 
-class Rule(NamedTuple):
+class FlowRule(NamedTuple):
     """A ``PolicyRulesWithSubjects``."""
 
     users: frozenset[str]
@@ -22,22 +22,22 @@ class Rule(NamedTuple):
     resource_rules: tuple[Object, ...]
     path_rules: tuple[Object, ...]
 
-    def matches(self, who: Identity, asked: Attributes) -> bool:
-        return self._concerns(who) and (
-            any(_path_rule_matches(rule, asked) for rule in self.path_rules)
-            if asked.path
-            else any(_resource_rule_matches(rule, asked) for rule in self.resource_rules)
+    def matches(self, identity: Identity, attributes: RequestAttributes) -> bool:
+        return self._matches_subject(identity) and (
+            any(_path_rule_matches(rule, attributes) for rule in self.path_rules)
+            if attributes.path
+            else any(_resource_rule_matches(rule, attributes) for rule in self.resource_rules)
         )
 
-    def _concerns(self, who: Identity) -> bool:
-        if "*" in self.users or who.user in self.users or "*" in self.groups:
+    def _matches_subject(self, identity: Identity) -> bool:
+        if "*" in self.users or identity.user in self.users or "*" in self.groups:
             return True
-        if who.user.startswith(ACCOUNT) and f"{who.user.rpartition(':')[0]}:*" in self.users:
+        if identity.user.startswith(ACCOUNT) and f"{identity.user.rpartition(':')[0]}:*" in self.users:
             return True
-        return not self.groups.isdisjoint(who.groups)
+        return not self.groups.isdisjoint(identity.groups)
 
 
-class Schema(NamedTuple):
+class FlowSchema(NamedTuple):
     """A FlowSchema. ``by``: what tells its flows apart, ``ByUser``, ``ByNamespace`` or "" for a single flow."""
 
     precedence: int
@@ -45,58 +45,68 @@ class Schema(NamedTuple):
     uid: str
     level: str
     by: str
-    rules: tuple[Rule, ...]
+    rules: tuple[FlowRule, ...]
 
-    def flow(self, who: Identity, asked: Attributes) -> str:
+    def get_flow_name(self, identity: Identity, attributes: RequestAttributes) -> str:
         """The name of the flow that a request belongs to."""
-        return {"ByUser": who.user, "ByNamespace": asked.namespace}.get(self.by, "")
+        return {"ByUser": identity.user, "ByNamespace": attributes.namespace}.get(self.by, "")
 
 
-def read_schema(obj: Object) -> Schema:
+def read_schema(obj: Object) -> FlowSchema:
     spec, metadata = obj.get("spec") or {}, obj["metadata"]
-    return Schema(
+    return FlowSchema(
         spec.get("matchingPrecedence") or 0,
         metadata["name"],
         metadata.get("uid", ""),
         (spec.get("priorityLevelConfiguration") or {}).get("name", ""),
         (spec.get("distinguisherMethod") or {}).get("type", ""),
-        tuple(map(_rule, spec.get("rules") or ())),
+        tuple(map(_parse_rule, spec.get("rules") or ())),
     )
 
 
-def _rule(obj: Object) -> Rule:
+def _parse_rule(obj: Object) -> FlowRule:
     subjects = obj.get("subjects") or ()
-    users = {one["user"].get("name", "") for one in subjects if one.get("user")}
-    for one in subjects:
-        if account := one.get("serviceAccount"):
+    users = {subject["user"].get("name", "") for subject in subjects if subject.get("user")}
+    for subject in subjects:
+        if account := subject.get("serviceAccount"):
             users.add(f"{ACCOUNT}{account.get('namespace', '')}:{account.get('name', '')}")
-    groups = frozenset(one["group"].get("name", "") for one in subjects if one.get("group"))
-    return Rule(
+    groups = frozenset(subject["group"].get("name", "") for subject in subjects if subject.get("group"))
+    return FlowRule(
         frozenset(users), groups, tuple(obj.get("resourceRules") or ()), tuple(obj.get("nonResourceRules") or ())
     )
 
 
-def choose(schemas: Sequence[Schema], who: Identity, asked: Attributes) -> Schema | None:
+def match_flow_schema(
+    schemas: Sequence[FlowSchema], identity: Identity, attributes: RequestAttributes
+) -> FlowSchema | None:
     """The first of the sorted ``schemas`` that matches."""
     for schema in schemas:
-        if any(rule.matches(who, asked) for rule in schema.rules):
+        if any(rule.matches(identity, attributes) for rule in schema.rules):
             return schema
     return None
 
 
-def _has(values: Iterable[str] | None, wanted: str) -> bool:
-    held = values or ()
-    return wanted in held or "*" in held
+def _includes_value(values: Iterable[str] | None, wanted: str) -> bool:
+    listed_values = values or ()
+    return wanted in listed_values or "*" in listed_values
 
 
-def _resource_rule_matches(rule: Object, asked: Attributes) -> bool:
-    if not (_has(rule.get("verbs"), asked.verb) and _has(rule.get("apiGroups"), asked.group)):
+def _resource_rule_matches(rule: Object, attributes: RequestAttributes) -> bool:
+    if not (
+        _includes_value(rule.get("verbs"), attributes.verb) and _includes_value(rule.get("apiGroups"), attributes.group)
+    ):
         return False
-    if not _has(rule.get("resources"), asked.full_resource):
+    if not _includes_value(rule.get("resources"), attributes.full_resource):
         return False
-    return _has(rule.get("namespaces"), asked.namespace) if asked.namespace else bool(rule.get("clusterScope"))
+    return (
+        _includes_value(rule.get("namespaces"), attributes.namespace)
+        if attributes.namespace
+        else bool(rule.get("clusterScope"))
+    )
 
 
-def _path_rule_matches(rule: Object, asked: Attributes) -> bool:
+def _path_rule_matches(rule: Object, attributes: RequestAttributes) -> bool:
     patterns = rule.get("nonResourceURLs") or ()
-    return _has(rule.get("verbs"), asked.verb) and any(path_matches(pattern, asked.path) for pattern in patterns)
+    return _includes_value(rule.get("verbs"), attributes.verb) and any(
+        path_matches(pattern, attributes.path) for pattern in patterns
+    )

@@ -9,8 +9,8 @@ import orjson
 from aiohttp import web
 
 from orchestrator.api import protobuf_writer
-from orchestrator.api.schema import Resource, schema
-from orchestrator.api.wire import delimited, text
+from orchestrator.api.schema import Resource, load_schema
+from orchestrator.api.wire import encode_delimited_field, encode_string_field
 from orchestrator.apiserver.http.negotiation import PROTOBUF, MediaType
 
 WATCH_TYPE = f"{PROTOBUF};stream=watch"
@@ -21,25 +21,27 @@ def has_protobuf(resource: Resource, media: MediaType) -> bool:
     if media.as_kind:
         return True
     kinds = [resource.kind, *([resource.list_kind] if "list" in resource.verbs else [])]
-    return all(schema().has_type(resource.group, resource.version, kind) for kind in kinds)
+    return all(load_schema().has_type(resource.group, resource.version, kind) for kind in kinds)
 
 
-def from_json(body: bytes) -> bytes:
+def json_to_protobuf(body: bytes) -> bytes:
     return protobuf_writer.encode(orjson.loads(body))
 
 
-def frame(line: bytes) -> bytes:
+def encode_watch_frame(line: bytes) -> bytes:
     """The frame of a watch event: its size in four bytes, then a ``WatchEvent`` with the object in an envelope."""
     event = orjson.loads(line)
-    message = text(1, event["type"]) + delimited(2, delimited(1, protobuf_writer.encode(event["object"])))
+    message = encode_string_field(1, event["type"]) + encode_delimited_field(
+        2, encode_delimited_field(1, protobuf_writer.encode(event["object"]))
+    )
     return struct.pack(">I", len(message)) + message
 
 
-class Frames:
+class ProtobufFrameWriter:
     """Wraps a streaming response: ``write`` takes lines of JSON and sends them as protobuf frames."""
 
     def __init__(self, stream: web.StreamResponse) -> None:
         self._stream = stream
 
     async def write(self, lines: bytes, /) -> None:
-        await self._stream.write(b"".join(map(frame, lines.splitlines())))
+        await self._stream.write(b"".join(map(encode_watch_frame, lines.splitlines())))

@@ -9,7 +9,7 @@ from contextlib import suppress
 from aiohttp import web
 
 
-class Server(web.Server):
+class StoppableWebServer(web.Server):
     """A server that can refuse connections which it accepted before its stop, but whose TLS handshake ends later."""
 
     stopping = False
@@ -21,17 +21,17 @@ class Server(web.Server):
 
 
 def stop_accepting(server: web.Server | None) -> list[asyncio.Transport]:
-    """Make a ``Server`` abort further connections. Returns the transports of those that are open.
+    """Make a ``StoppableWebServer`` abort further connections. Returns the transports of those that are open.
 
     Call it before the server stops, because aiohttp then forgets them.
     """
-    if isinstance(server, Server):
+    if isinstance(server, StoppableWebServer):
         server.stopping = True
     connections = server.connections if server is not None else ()
     return [handler.transport for handler in connections if handler.transport is not None]
 
 
-def abort_silent(transports: Iterable[asyncio.Transport]) -> None:
+def abort_idle_connections(transports: Iterable[asyncio.Transport]) -> None:
     """Abort connections with an empty write buffer, because asyncio waits 30 s for a silent client to close TLS."""
     for transport in transports:
         with suppress(AttributeError):  # asyncio's TLS transport has no connection left once it was closed twice

@@ -1,7 +1,7 @@
 """The document by which a machine recognizes the cluster that it joins. It is public.
 
 The machine compares the hash of the certificate authority with the one in its command, and reads the rest over a
-connection that this authority has verified. Every caller sees the same facts in the server's certificate.
+connection that this authority has verified. Every caller sees the same information in the server's certificate.
 """
 
 from __future__ import annotations
@@ -11,20 +11,20 @@ from aiohttp import web
 
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.routing import Exchange
-from orchestrator.client.joining import Cluster
+from orchestrator.client.joining import ClusterInfo
 from orchestrator.version import __version__
 
 
-async def serve_cluster(exchange: Exchange) -> web.Response:
-    return web.Response(body=orjson.dumps(document(exchange.server.config)), content_type="application/json")
+async def serve_cluster_info(exchange: Exchange) -> web.Response:
+    return web.Response(body=orjson.dumps(build_cluster_info(exchange.server.config)), content_type="application/json")
 
 
-def document(config: ServerConfig) -> dict[str, str]:
+def build_cluster_info(config: ServerConfig) -> dict[str, str]:
     host = f"[{config.advertise_address}]" if ":" in config.advertise_address else config.advertise_address
-    return Cluster(
+    return ClusterInfo(
         authority=config.authority,
         url=f"https://{host}:{config.advertise_port}",
         service_cidr=config.service_cidr,
         domain=config.cluster_domain,
         version=__version__,
-    ).document()
+    ).to_document()

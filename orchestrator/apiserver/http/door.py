@@ -1,4 +1,4 @@
-"""``HttpDoor``: the actor that serves HTTPS, authenticates callers and forwards requests to the API server.
+"""``HttpServer``: the actor that serves HTTPS, authenticates callers and forwards requests to the API server.
 
 It holds no cluster state, so it can restart at any time and can run in another process. Its child actors receive the
 events of the watches that it serves.
@@ -24,20 +24,20 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.door_messages import FoundMoment, ServerRequest
+from orchestrator.apiserver.door_messages import FoundRevision, ServerRequest
 from orchestrator.apiserver.http.aggregated import forward_if_aggregated
-from orchestrator.apiserver.http.answers import View, answer
+from orchestrator.apiserver.http.answers import ResponseFormat, build_http_response
 from orchestrator.apiserver.http.binary import has_protobuf
-from orchestrator.apiserver.http.bodies import MAX_BODY_BYTES, Body, encode_body, encode_patch, patch_type
-from orchestrator.apiserver.http.closing import Server, abort_silent, stop_accepting
-from orchestrator.apiserver.http.cluster import serve_cluster
-from orchestrator.apiserver.http.deadline import timeout_seconds
-from orchestrator.apiserver.http.definitions import Definitions
+from orchestrator.apiserver.http.bodies import MAX_BODY_BYTES, EncodedBody, encode_body, encode_patch, parse_patch_type
+from orchestrator.apiserver.http.closing import StoppableWebServer, abort_idle_connections, stop_accepting
+from orchestrator.apiserver.http.cluster import serve_cluster_info
+from orchestrator.apiserver.http.deadline import parse_timeout
+from orchestrator.apiserver.http.definitions import CatalogReplica
 from orchestrator.apiserver.http.deprecations import deprecation_of
-from orchestrator.apiserver.http.identity import Callers
+from orchestrator.apiserver.http.identity import CallerAuthenticator
 from orchestrator.apiserver.http.jsoncache import JsonCache
-from orchestrator.apiserver.http.listcache import Entry, ListCache
-from orchestrator.apiserver.http.measures import Requests
+from orchestrator.apiserver.http.listcache import ListCache, ListCacheEntry
+from orchestrator.apiserver.http.measures import RequestMetrics
 from orchestrator.apiserver.http.middleware import (
     add_default_headers,
     audit_request,
@@ -45,7 +45,7 @@ from orchestrator.apiserver.http.middleware import (
     authorize_path,
     convert_errors,
 )
-from orchestrator.apiserver.http.negotiation import JSON, PROTOBUF, YAML, choose
+from orchestrator.apiserver.http.negotiation import JSON, PROTOBUF, YAML, negotiate_media_type
 from orchestrator.apiserver.http.nonresource import (
     ApiDocuments,
     make_not_found_response,
@@ -57,9 +57,9 @@ from orchestrator.apiserver.http.nonresource import (
     serve_status_report,
     wants_indented_json,
 )
-from orchestrator.apiserver.http.past import AT, check, serve_past
+from orchestrator.apiserver.http.past import AT, require_readable_in_past, serve_past
 from orchestrator.apiserver.http.paths import ResourcePath
-from orchestrator.apiserver.http.query import default_manager, options_of
+from orchestrator.apiserver.http.query import default_manager, parse_query_options
 from orchestrator.apiserver.http.routing import (
     ANY_METHOD,
     CORE_RESOURCES,
@@ -75,9 +75,9 @@ from orchestrator.apiserver.http.routing import (
 from orchestrator.apiserver.http.verbs import OPTIONS_OF, body_kind, verb_of
 from orchestrator.apiserver.http.visit import CURRENT
 from orchestrator.apiserver.http.watch_stream import stream_watch
-from orchestrator.apiserver.http.watching import WatchForm, WatchSink
+from orchestrator.apiserver.http.watching import WatchEventEncoder, WatchSink
 from orchestrator.apiserver.streaming.routes import STREAMING_ROUTES
-from orchestrator.client.joining import CLUSTER
+from orchestrator.client.joining import CLUSTER_INFO_PATH
 from orchestrator.client.protocol import ApiRequest, Options, PatchType, Request, Response, Verb
 
 REPORT_PATH = "/podium/v1/status"
@@ -101,7 +101,7 @@ DOCUMENT_PATTERNS = (
 )
 
 
-class HttpDoor(Actor):
+class HttpServer(Actor):
     """The HTTP server of the API. ``list_routes`` is its routing table, and ``list_middleware`` its middleware.
 
     ``tls`` None: serves plain HTTP. ``port`` 0: listens on a free port, which the attribute ``port`` returns.
@@ -133,7 +133,7 @@ class HttpDoor(Actor):
         self._tls = tls
         self._cache = JsonCache()
         self._lists = ListCache()
-        self._requests = Requests()
+        self._request_metrics = RequestMetrics()
         self._documents = ApiDocuments(lambda: f"{self._host}:{self._port}")
 
     @property
@@ -142,19 +142,21 @@ class HttpDoor(Actor):
         return self._port
 
     async def start(self) -> None:
-        self._callers = Callers(self._api, self.context.clock)
-        self._definitions = Definitions(self.context, self._api)
+        self._authenticator = CallerAuthenticator(self._api, self.context.clock)
+        self._definitions = CatalogReplica(self.context, self._api)
         self._streams = self._definitions.streams
         self._state = ServerState(self, self._api, self._config, self._definitions)
         self._router = Router(self.list_routes(), self.list_middleware())
         # Cancels the handler when its client disconnects. Otherwise an abandoned watch would run until its timeout.
-        self._server = Server(self._handle, access_log=None, handler_cancellation=True, max_line_size=MAX_LINE_BYTES)
+        self._server = StoppableWebServer(
+            self._handle_request, access_log=None, handler_cancellation=True, max_line_size=MAX_LINE_BYTES
+        )
         self._runner = web.ServerRunner(self._server, handle_signals=False, shutdown_timeout=STOP_SECONDS)
         await self._runner.setup()
-        await self._site().start()
+        await self._create_site().start()
         self._port = self._runner.addresses[0][1]
 
-    def _site(self) -> web.BaseSite:
+    def _create_site(self) -> web.BaseSite:
         if self._listener is not None:
             return web.SockSite(self._runner, self._listener.dup(), ssl_context=self._tls)
         # None listens on all addresses; "::" would listen only on IPv6.
@@ -163,9 +165,9 @@ class HttpDoor(Actor):
 
     async def stop(self, exit: Exit) -> None:
         transports = stop_accepting(self._server)
-        await self._streams.end()
+        await self._streams.end_all()
         await self._runner.cleanup()
-        abort_silent(transports)
+        abort_idle_connections(transports)
 
     async def receive(self, message: Never) -> Any:
         return await super().receive(message)
@@ -183,13 +185,13 @@ class HttpDoor(Actor):
             *STREAMING_ROUTES,
             Route(ANY_METHOD, CORE_RESOURCES, self._serve_resource, authenticated),
             Route(ANY_METHOD, GROUP_RESOURCES, self._serve_resource, authenticated),
-            Route(READ_METHODS, CLUSTER, serve_cluster, public),
+            Route(READ_METHODS, CLUSTER_INFO_PATH, serve_cluster_info, public),
             Route(READ_METHODS, AT + "{moment}/{path...}", serve_earlier_state, authenticated),
             *(Route(ANY_METHOD, REPORT_PATH, handler, authorized) for handler in report_handlers),
             Route(ANY_METHOD, "/healthz/{check...}", serve_health, authorized, ignores_leading_slashes=True),
             Route(ANY_METHOD, "/livez/{check...}", serve_health, authorized, ignores_leading_slashes=True),
             Route(ANY_METHOD, "/readyz/{check...}", serve_health, authorized, ignores_leading_slashes=True),
-            Route(ANY_METHOD, "/metrics", partial(serve_metrics, self._requests), authorized),
+            Route(ANY_METHOD, "/metrics", partial(serve_metrics, self._request_metrics), authorized),
             Route(ANY_METHOD, "/metrics/slis", serve_health_metrics, authorized),
             Route(ANY_METHOD, "/openid/v1/jwks", serve_key_set, authorized, ignores_trailing_slashes=True),
             Route(ANY_METHOD, OPENID_PATH, serve_openid_configuration, authorized, ignores_trailing_slashes=True),
@@ -202,15 +204,17 @@ class HttpDoor(Actor):
             *([] if self._config.audit is None else [Middleware(audit_request)]),
             Middleware(add_default_headers),
             Middleware(convert_errors),
-            Middleware(partial(authenticate_caller, self._callers), Access.AUTHENTICATED),
+            Middleware(partial(authenticate_caller, self._authenticator), Access.AUTHENTICATED),
             Middleware(authorize_path, Access.PATH_AUTHORIZED),
         ]
 
-    async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
+    async def _handle_request(self, request: web.BaseRequest) -> web.StreamResponse:
         handler, path = self._router.resolve_path(request.path)
-        return await handler(Exchange(self._state, request, request.headers.get("Audit-Id") or self._audit_id(), path))
+        return await handler(
+            Exchange(self._state, request, request.headers.get("Audit-Id") or self._generate_audit_id(), path)
+        )
 
-    def _audit_id(self) -> str:
+    def _generate_audit_id(self) -> str:
         text = f"{self.context.random.getrandbits(128):032x}"
         return f"{text[:8]}-{text[8:12]}-{text[12:16]}-{text[16:20]}-{text[20:]}"
 
@@ -224,83 +228,92 @@ class HttpDoor(Actor):
         return await self.resource(exchange, path)
 
     async def resource(
-        self, exchange: Exchange, path: ResourcePath, moment: FoundMoment | None = None
+        self, exchange: Exchange, path: ResourcePath, moment: FoundRevision | None = None
     ) -> web.StreamResponse:
         """Answer a request for a resource; with ``moment``, as it was then."""
         request, who, target = exchange.request, exchange.user, path.target
-        resource = await self._definitions.find(target)
+        resource = await self._definitions.find_resource(target)
         if resource is None:
             if moment is not None:
                 raise errors.no_such_route()
             aggregated = await forward_if_aggregated(exchange)
             if aggregated is not None:
                 return aggregated
-            if not any(one.group == target.group for one in self._definitions.catalog.served):
+            if not any(served.group == target.group for served in self._definitions.catalog.served):
                 return make_not_found_response()
             raise errors.no_such_route()
         if moment is not None:
-            check(verb_of(request, path, resource), target.group, target.subresource)
+            require_readable_in_past(verb_of(request, path, resource), target.group, target.subresource)
         verb = verb_of(request, path, resource)
-        view = self._view(request)
+        view = self._negotiate_format(request)
         if view.media.type == PROTOBUF and not has_protobuf(resource, view.media):
             raise errors.not_acceptable((JSON, YAML))
-        asked = await self._request(request, verb, path, resource)
+        api_request = await self._decode_request(request, verb, path, resource)
         if moment is not None:
-            asked = at_revision(asked, moment.revision)
-        visit, entry = CURRENT.get(), None
+            api_request = at_revision(api_request, moment.revision)
+        audit_state, entry = CURRENT.get(), None
         # The list cache is bypassed when auditing, because the audit log may record the items.
-        if verb is Verb.LIST and visit is None and not view.media.as_kind:
-            entry = self._lists.entry(asked, resource)
-            asked = asked if entry is None else entry.conditional(asked)
-        message = ApiRequest(who, asked) if visit is None else visit.message(who, asked)
+        if verb is Verb.LIST and audit_state is None and not view.media.as_kind:
+            entry = self._lists.get_entry(api_request, resource)
+            api_request = api_request if entry is None else entry.make_conditional(api_request)
+        message = (
+            ApiRequest(who, api_request) if audit_state is None else audit_state.build_api_request(who, api_request)
+        )
         if verb == Verb.WATCH:
-            form = WatchForm(resource, view, self._cache, self.context.clock.time)
-            audit_id = self._audit_id() if visit is None else visit.origin.audit_id
+            encoder = WatchEventEncoder(resource, view, self._cache, self.context.clock.time)
+            audit_id = self._generate_audit_id() if audit_state is None else audit_state.origin.audit_id
             sink = self.sink(resource)
-            found = await stream_watch(self, self._api, request, message, form, self._streams, audit_id, sink)
-            return await self._made(found, view, resource) if isinstance(found, Response) else found
-        began, seconds = self.context.clock.monotonic(), timeout_seconds(request.query.get("timeout", ""))
+            result = await stream_watch(self, self._api, request, message, encoder, self._streams, audit_id, sink)
+            return await self._encode_response(result, view, resource) if isinstance(result, Response) else result
+        began, seconds = self.context.clock.monotonic(), parse_timeout(request.query.get("timeout", ""))
         response = await self.ask(request, message, seconds)
         key = (verb.value, target.group, target.version, target.resource, target.subresource, response.code)
-        self._requests.observe(key, self.context.clock.monotonic() - began)
+        self._request_metrics.observe(key, self.context.clock.monotonic() - began)
         if deprecated := deprecation_of(resource):
             response = msgspec.structs.replace(response, warnings=(deprecated, *response.warnings))
-        return await self._made(response, view, resource, None if moment is None else moment.at, entry)
+        return await self._encode_response(response, view, resource, None if moment is None else moment.at, entry)
 
     async def ask(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
         """Let the API server perform ``call``, the decoded ``request``."""
         response: Response = await self._api.ask(call, seconds)
         return response
 
-    async def _made(
-        self, response: Response, view: View, resource: Resource, now: float | None = None, entry: Entry | None = None
+    async def _encode_response(
+        self,
+        response: Response,
+        view: ResponseFormat,
+        resource: Resource,
+        now: float | None = None,
+        entry: ListCacheEntry | None = None,
     ) -> web.Response:
         now = self.context.clock.time() if now is None else now
-        return await answer(response, view, resource, self._cache, now, self.context.blocking, entry)
+        return await build_http_response(response, view, resource, self._cache, now, self.context.blocking, entry)
 
     def sink(self, resource: Resource) -> Callable[[asyncio.Queue[Any]], Actor]:
         """The factory of the actor that receives the events of a watch."""
         return WatchSink
 
-    def _view(self, request: web.BaseRequest) -> View:
+    def _negotiate_format(self, request: web.BaseRequest) -> ResponseFormat:
         headers = request.headers
-        media = choose(headers.get("Accept", ""))
+        media = negotiate_media_type(headers.get("Accept", ""))
         indented = wants_indented_json(request)
         include = request.query.get("includeObject") or "Metadata"
         if media.as_kind == "Table" and include not in ("Metadata", "Object", "None"):
-            why = f"includeObject: Invalid value: {quote(include)}: must be 'Metadata', 'Object', 'None', or empty"
-            raise errors.bad_request(f"Unable to convert to Table as requested: {why}")
+            reason = f"includeObject: Invalid value: {quote(include)}: must be 'Metadata', 'Object', 'None', or empty"
+            raise errors.bad_request(f"Unable to convert to Table as requested: {reason}")
         compressed = "gzip" in headers.get("Accept-Encoding", "")
-        return View(media, indented, compressed, include)
+        return ResponseFormat(media, indented, compressed, include)
 
-    async def _request(self, request: web.BaseRequest, verb: Verb, path: ResourcePath, resource: Resource) -> Request:
-        kind = patch_type(request.headers.get("Content-Type", "")) if verb == Verb.PATCH else None
+    async def _decode_request(
+        self, request: web.BaseRequest, verb: Verb, path: ResourcePath, resource: Resource
+    ) -> Request:
+        kind = parse_patch_type(request.headers.get("Content-Type", "")) if verb == Verb.PATCH else None
         if kind is PatchType.STRATEGIC and isinstance(resource, CustomResource):
             raise errors.unsupported_media_type(CUSTOM_PATCH_TYPES)
-        options = options_of(request.query, OPTIONS_OF.get(request.method, "ListOptions"))
+        options = parse_query_options(request.query, OPTIONS_OF.get(request.method, "ListOptions"))
         if not options.field_manager and verb in (Verb.CREATE, Verb.UPDATE, Verb.PATCH) and kind is not PatchType.APPLY:
-            options = with_manager(options, default_manager(request.headers.get("User-Agent", "")))
-        body = Body(b"")
+            options = with_field_manager(options, default_manager(request.headers.get("User-Agent", "")))
+        body = EncodedBody(b"")
         if verb not in (Verb.GET, Verb.LIST, Verb.WATCH):
             raw = await read_body(request)
             if kind is not None:
@@ -312,12 +325,12 @@ class HttpDoor(Actor):
         return Request(verb, path.target, encoded, kind, options, problems=problems, order=order)
 
 
-def with_manager(options: Options, manager: str) -> Options:
+def with_field_manager(options: Options, manager: str) -> Options:
     return msgspec.structs.replace(options, field_manager=manager)
 
 
-def at_revision(asked: Request, revision: int) -> Request:
-    return msgspec.structs.replace(asked, options=msgspec.structs.replace(asked.options, at=revision))
+def at_revision(request: Request, revision: int) -> Request:
+    return msgspec.structs.replace(request, options=msgspec.structs.replace(request.options, at=revision))
 
 
 async def read_body(request: web.BaseRequest) -> bytes:

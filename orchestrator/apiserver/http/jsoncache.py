@@ -8,9 +8,9 @@ from functools import lru_cache
 import msgspec
 import orjson
 
-from orchestrator.apimachinery.encoded import Encoded, Object, decode_part
-from orchestrator.apimachinery.field_sets import in_order
-from orchestrator.apimachinery.metadata import decode_lightly
+from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
+from orchestrator.apimachinery.field_sets import sort_field_set
+from orchestrator.apimachinery.metadata import decode_metadata_shallow
 
 MAX_BYTES = 8 * 1024 * 1024
 """Maximum size of the cached JSON. A full cache drops its older half."""
@@ -28,7 +28,7 @@ MAX_STATUSES = 2048
 EMPTY_BYTES = 2
 """The length of ``{}``."""
 
-_entries = msgspec.msgpack.Decoder(list[msgspec.Raw] | None).decode
+_decode_raw_entries = msgspec.msgpack.Decoder(list[msgspec.Raw] | None).decode
 _PLAIN_KEYS = re.compile(rb'k:\{(?:"[^"\\ !]*":"[^"\\ !]*",?)+\}').findall
 """Finds the ``k:{...}`` keys of managed fields that sort the same as text and by value. Such keys have no numbers,
 escapes or characters below ``"``."""
@@ -44,8 +44,8 @@ GO_ESCAPES = (
 Key = tuple[int, str, bytes, bytes, bytes]
 """Revision, served API version, and the encoded parts of the object.
 
-The parts are in the key because the revision does not identify the content of a dry run's answer, or of a custom object
-read with a new schema.
+The parts are in the key because the revision does not identify the content of a dry run's response, or of a custom
+object read with a new schema.
 """
 
 
@@ -58,33 +58,33 @@ class JsonCache:
         self._old: dict[Key, bytes] = {}
         self._bytes = 0
 
-    def get(self, encoded: Encoded, version: str) -> bytes:
+    def get(self, encoded: EncodedObject, version: str) -> bytes:
         if not encoded.revision:
             return to_json(encoded)
         key = (encoded.revision, version, encoded.metadata, encoded.status, encoded.rest)
-        found = self._young.get(key)
-        if found is not None:
-            return found
-        found = self._old.get(key) or to_json(encoded)
-        if self._bytes + len(found) > self._limit:
+        text = self._young.get(key)
+        if text is not None:
+            return text
+        text = self._old.get(key) or to_json(encoded)
+        if self._bytes + len(text) > self._limit:
             self._old, self._young, self._bytes = self._young, {}, 0
-        self._young[key] = found
-        self._bytes += len(found)
-        return found
+        self._young[key] = text
+        self._bytes += len(text)
+        return text
 
 
-def to_json(encoded: Encoded) -> bytes:
+def to_json(encoded: EncodedObject) -> bytes:
     """Like ``orjson.dumps(ordered(encoded.decode()))``, but encodes parts that pods of one template share only once."""
-    head, tail = _of_rest(encoded.rest)
+    head, tail = _encode_rest(encoded.rest)
     metadata = metadata_json(encoded)
     if encoded.status:
-        return b"".join((head, metadata, tail, b',"status":', _of_status(encoded.status), b"}"))
+        return b"".join((head, metadata, tail, b',"status":', _encode_status(encoded.status), b"}"))
     return b"".join((head, metadata, tail, b"}"))
 
 
-def metadata_json(encoded: Encoded) -> bytes:
+def metadata_json(encoded: EncodedObject) -> bytes:
     """The metadata as JSON, with ``resourceVersion``. Clients compare these bytes across forms of the object."""
-    metadata = _of_metadata(encoded.metadata)
+    metadata = _encode_metadata(encoded.metadata)
     if not encoded.revision:
         return metadata
     revision = b'"resourceVersion":"%d"}' % encoded.revision
@@ -92,51 +92,53 @@ def metadata_json(encoded: Encoded) -> bytes:
 
 
 @lru_cache(MAX_METADATA)
-def _of_metadata(part: bytes) -> bytes:
+def _encode_metadata(part: bytes) -> bytes:
     """Metadata as JSON. Caches each ``managedFields`` entry: they take most of the bytes and are equal for replicas."""
-    metadata = decode_lightly(part)
+    metadata = decode_metadata_shallow(part)
     managed = metadata.get("managedFields")
     if isinstance(managed, msgspec.Raw):
-        entries = _entries(managed)
-        metadata["managedFields"] = None if entries is None else _list([_of_entry(bytes(one)) for one in entries])
-    return _exact(orjson.dumps(metadata))
+        entries = _decode_raw_entries(managed)
+        metadata["managedFields"] = (
+            None if entries is None else _join_json_array([_encode_managed_entry(bytes(entry)) for entry in entries])
+        )
+    return _copy_compactly(orjson.dumps(metadata))
 
 
-def _exact(text: bytes) -> bytes:
+def _copy_compactly(text: bytes) -> bytes:
     """A copy for a cache. The result of ``orjson.dumps`` holds a buffer that is several times as long as the text."""
     return b"%b" % text
 
 
-def _list(texts: list[bytes]) -> orjson.Fragment:
+def _join_json_array(texts: list[bytes]) -> orjson.Fragment:
     return orjson.Fragment(b"[" + b",".join(texts) + b"]")
 
 
 @lru_cache(MAX_ENTRIES)
-def _of_entry(entry: bytes) -> bytes:
-    found = decode_part(entry)
-    fields = found.get("fieldsV1")
+def _encode_managed_entry(entry: bytes) -> bytes:
+    decoded = decode_part(entry)
+    fields = decoded.get("fieldsV1")
     if fields and len(_PLAIN_KEYS(entry)) == entry.count(b"k:{"):
-        found["fieldsV1"] = orjson.Fragment(orjson.dumps(fields, option=orjson.OPT_SORT_KEYS))
+        decoded["fieldsV1"] = orjson.Fragment(orjson.dumps(fields, option=orjson.OPT_SORT_KEYS))
     elif fields:
-        found["fieldsV1"] = in_order(fields)
-    return _exact(orjson.dumps(found))
+        decoded["fieldsV1"] = sort_field_set(fields)
+    return _copy_compactly(orjson.dumps(decoded))
 
 
 @lru_cache(MAX_STATUSES)
-def _of_status(status: bytes) -> bytes:
-    return _exact(orjson.dumps(decode_part(status)))
+def _encode_status(status: bytes) -> bytes:
+    return _copy_compactly(orjson.dumps(decode_part(status)))
 
 
 @lru_cache(MAX_RESTS)
-def _of_rest(rest: bytes) -> tuple[bytes, bytes]:
+def _encode_rest(rest: bytes) -> tuple[bytes, bytes]:
     """The JSON before the metadata (kind and apiVersion) and after it (all other fields)."""
     obj = decode_part(rest)
-    named = {key: obj.pop(key) for key in ("kind", "apiVersion") if key in obj}
-    head = orjson.dumps(named)[:-1] + (b"," if named else b"") + b'"metadata":'
-    return head, b"," + _as_go(orjson.dumps(obj)[1:-1]) if obj else b""
+    type_meta = {key: obj.pop(key) for key in ("kind", "apiVersion") if key in obj}
+    head = orjson.dumps(type_meta)[:-1] + (b"," if type_meta else b"") + b'"metadata":'
+    return head, b"," + _escape_like_go(orjson.dumps(obj)[1:-1]) if obj else b""
 
 
-def _as_go(text: bytes) -> bytes:
+def _escape_like_go(text: bytes) -> bytes:
     """JSON with the characters escaped that Go's encoder escapes. Clients compare the bytes of ControllerRevisions."""
     for char, escape in ASCII_ESCAPES if text.isascii() else GO_ESCAPES:
         if char in text:
@@ -144,7 +146,7 @@ def _as_go(text: bytes) -> bytes:
     return text
 
 
-def ordered(obj: Object) -> Object:
+def put_type_meta_first(obj: Object) -> Object:
     """The object with kind and apiVersion first, as Kubernetes encodes it."""
     head: Object = {key: obj[key] for key in ("kind", "apiVersion") if key in obj}
     head.update(obj)

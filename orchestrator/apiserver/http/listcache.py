@@ -1,4 +1,4 @@
-"""Keeps the JSON of long lists that clients ask for again, as pollers do, or many informers after a restart.
+"""Caches the JSON of long lists that clients ask for again, as pollers do, or many informers after a restart.
 
 It works like a conditional request in HTTP. Each request is still authorized and reads the store, but sends the stamp
 of the cached list: its number of objects and their highest revision. While the objects have that stamp, they are not
@@ -23,7 +23,7 @@ MAX_BYTES = 16 * 1024 * 1024
 Key = tuple[Target, Options]
 
 
-class Kept(NamedTuple):
+class CachedList(NamedTuple):
     stamp: tuple[int, int]
     items: bytes
     """The JSON of the items, separated by commas."""
@@ -32,51 +32,53 @@ class Kept(NamedTuple):
 class ListCache:
     def __init__(self, limit: int = MAX_BYTES) -> None:
         self._limit = limit
-        self._kept: dict[Key, Kept] = {}
+        self._lists: dict[Key, CachedList] = {}
         self._bytes = 0
 
-    def entry(self, asked: Request, resource: Resource) -> Entry | None:
+    def get_entry(self, request: Request, resource: Resource) -> ListCacheEntry | None:
         """The cache entry for a list request. None for a list at an earlier revision, and for custom objects, whose
         JSON changes with their definition."""
-        if asked.options.at or isinstance(resource, CustomResource):
+        if request.options.at or isinstance(resource, CustomResource):
             return None
-        key = asked.target, asked.options
-        return Entry(self, key, self._kept.get(key))
+        key = request.target, request.options
+        return ListCacheEntry(self, key, self._lists.get(key))
 
-    def put(self, key: Key, kept: Kept | None) -> None:
-        self._drop(key)
-        if kept is None or not MIN_BYTES <= len(kept.items) <= self._limit:
+    def put(self, key: Key, cached: CachedList | None) -> None:
+        self._evict_list(key)
+        if cached is None or not MIN_BYTES <= len(cached.items) <= self._limit:
             return
-        self._kept[key] = kept
-        self._bytes += _size(key, kept)
+        self._lists[key] = cached
+        self._bytes += _measure_entry(key, cached)
         while self._bytes > self._limit:
-            self._drop(next(iter(self._kept)))
+            self._evict_list(next(iter(self._lists)))
 
-    def _drop(self, key: Key) -> None:
-        if (kept := self._kept.pop(key, None)) is not None:
-            self._bytes -= _size(key, kept)
+    def _evict_list(self, key: Key) -> None:
+        if (cached := self._lists.pop(key, None)) is not None:
+            self._bytes -= _measure_entry(key, cached)
 
 
-def _size(key: Key, kept: Kept) -> int:
+def _measure_entry(key: Key, cached: CachedList) -> int:
     """The size of a cache entry in bytes. It includes the key, because clients can send long selectors."""
-    return len(kept.items) + len(msgspec.msgpack.encode(key))
+    return len(cached.items) + len(msgspec.msgpack.encode(key))
 
 
-class Entry(NamedTuple):
-    """The cache's entry for one request. ``kept`` is its content when the request began."""
+class ListCacheEntry(NamedTuple):
+    """The cache's entry for one request. ``cached`` is its content when the request began."""
 
     cache: ListCache
     key: Key
-    kept: Kept | None
+    cached: CachedList | None
 
-    def conditional(self, asked: Request) -> Request:
-        if self.kept is None:
-            return asked
-        return msgspec.structs.replace(asked, options=msgspec.structs.replace(asked.options, unless=self.kept.stamp))
+    def make_conditional(self, request: Request) -> Request:
+        if self.cached is None:
+            return request
+        return msgspec.structs.replace(
+            request, options=msgspec.structs.replace(request.options, unless=self.cached.stamp)
+        )
 
-    def items(self, stamp: tuple[int, int] | None) -> bytes | None:
+    def get_items_if_current(self, stamp: tuple[int, int] | None) -> bytes | None:
         """The cached items if their stamp equals ``stamp``, else None."""
-        return self.kept.items if self.kept is not None and self.kept.stamp == stamp else None
+        return self.cached.items if self.cached is not None and self.cached.stamp == stamp else None
 
-    def keep(self, stamp: tuple[int, int] | None, items: bytes) -> None:
-        self.cache.put(self.key, None if stamp is None else Kept(stamp, items))
+    def store(self, stamp: tuple[int, int] | None, items: bytes) -> None:
+        self.cache.put(self.key, None if stamp is None else CachedList(stamp, items))

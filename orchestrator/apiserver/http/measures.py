@@ -6,7 +6,7 @@ from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping
 
 from actors import Node
-from orchestrator.apiserver.kubelets.exposition import Family, HistogramFamily, Row
+from orchestrator.apiserver.kubelets.exposition import HistogramFamily, MetricFamily, Row
 
 BUCKET_SECONDS = (0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.5, 2.0, 3.0, 5.0, 10.0, 30.0, 60.0)
 MAX_SERIES = 2000
@@ -26,7 +26,7 @@ ACTOR_METRICS = (
 )
 
 
-class Requests:
+class RequestMetrics:
     """Counts requests and their durations. Costs one dict lookup and two additions per request."""
 
     def __init__(self) -> None:
@@ -40,7 +40,7 @@ class Requests:
         counts[bisect_left(BUCKET_SECONDS, seconds)] += 1
         counts[-1] += seconds
 
-    def collect_metrics(self) -> tuple[Family, HistogramFamily]:
+    def collect_metrics(self) -> tuple[MetricFamily, HistogramFamily]:
         """A snapshot of the request counts by status code, and of the durations summed over all status codes."""
         request_counts: list[Row] = []
         durations: dict[tuple[str, ...], list[float]] = {}
@@ -51,35 +51,35 @@ class Requests:
             durations[labels] = [total + count for total, count in zip(totals, counts, strict=True)]
         histograms = [(labels, totals[:-1], round(totals[-1], 6)) for labels, totals in durations.items()]
         return (
-            Family(REQUESTS, "Number of API requests.", (*REQUEST_LABELS, "code"), request_counts),
+            MetricFamily(REQUESTS, "Number of API requests.", (*REQUEST_LABELS, "code"), request_counts),
             HistogramFamily(
                 SECONDS, "Duration of API requests in seconds.", REQUEST_LABELS, BUCKET_SECONDS, histograms
             ),
         )
 
 
-def collect_actor_metrics(tree: Node) -> Iterator[Family]:
+def collect_actor_metrics(tree: Node) -> Iterator[MetricFamily]:
     """The ``ACTOR_METRICS``, each summed by actor kind to keep the output short."""
     totals_by_kind: dict[str, list[int]] = {}
-    for node in _walk((tree,)):
+    for node in _walk_actor_tree((tree,)):
         totals = totals_by_kind.setdefault(node.kind, [0] * len(ACTOR_METRICS))
         statistics = node.statistics
         for position, value in enumerate((1, statistics.mailbox, statistics.handled, statistics.restarts)):
             totals[position] += value
     for position, (name, description) in enumerate(ACTOR_METRICS):
         rows = [((kind,), totals[position]) for kind, totals in sorted(totals_by_kind.items())]
-        yield Family(name, description, ("kind",), rows)
+        yield MetricFamily(name, description, ("kind",), rows)
 
 
-def collect_flow_control_metrics(levels: Mapping[str, Mapping[str, int]]) -> Iterator[Family]:
+def collect_flow_control_metrics(levels: Mapping[str, Mapping[str, int]]) -> Iterator[MetricFamily]:
     """The metrics of each priority level, under the names of Kubernetes."""
     for name in next(iter(levels.values()), {}):
         rows = [((level,), values[name]) for level, values in levels.items()]
         description = f"API Priority and Fairness: {name.replace('_', ' ')}."
-        yield Family(f"apiserver_flowcontrol_{name}", description, ("priority_level",), rows)
+        yield MetricFamily(f"apiserver_flowcontrol_{name}", description, ("priority_level",), rows)
 
 
-def _walk(nodes: Iterable[Node]) -> Iterator[Node]:
+def _walk_actor_tree(nodes: Iterable[Node]) -> Iterator[Node]:
     for node in nodes:
         yield node
-        yield from _walk(node.children)
+        yield from _walk_actor_tree(node.children)

@@ -7,23 +7,23 @@ from aiohttp import web
 from actors import ActorError, AskTimeout
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.door_messages import Authorize
-from orchestrator.apiserver.http.answers import FLOW_HEADERS, View, status_answer
-from orchestrator.apiserver.http.deadline import REQUEST_SECONDS, timeout_seconds
-from orchestrator.apiserver.http.identity import Callers
+from orchestrator.apiserver.http.answers import FLOW_HEADERS, ResponseFormat, build_status_response
+from orchestrator.apiserver.http.deadline import REQUEST_SECONDS, parse_timeout
+from orchestrator.apiserver.http.identity import CallerAuthenticator
 from orchestrator.apiserver.http.negotiation import JSON, MediaType
 from orchestrator.apiserver.http.routing import Exchange, Handler
-from orchestrator.apiserver.http.visit import CLIENT_GONE, Visit, begin, followed
+from orchestrator.apiserver.http.visit import CLIENT_GONE, RequestAuditState, audit_request_received, await_and_audit
 
-DEFAULT_VIEW = View(MediaType(JSON))
-PRETTY_VIEW = View(MediaType(JSON), pretty=True)
+DEFAULT_VIEW = ResponseFormat(MediaType(JSON))
+PRETTY_VIEW = ResponseFormat(MediaType(JSON), pretty=True)
 """The format of the error when no requested format is available."""
 
 
 async def audit_request(call_next: Handler, exchange: Exchange) -> web.StreamResponse:
     """Record the request and its outcome in the audit log."""
     server = exchange.server
-    visit = Visit(exchange.request, exchange.audit_id, server.actor.context.clock.time())
-    return await followed(visit, server.api, call_next(exchange))
+    visit = RequestAuditState(exchange.request, exchange.audit_id, server.actor.context.clock.time())
+    return await await_and_audit(visit, server.api, call_next(exchange))
 
 
 async def add_default_headers(call_next: Handler, exchange: Exchange) -> web.StreamResponse:
@@ -40,7 +40,7 @@ async def convert_errors(call_next: Handler, exchange: Exchange) -> web.StreamRe
     try:
         return await call_next(exchange)
     except errors.StatusError as error:
-        return status_answer(error.status, PRETTY_VIEW if error.code == 406 else DEFAULT_VIEW)
+        return build_status_response(error.status, PRETTY_VIEW if error.code == 406 else DEFAULT_VIEW)
     except AskTimeout:
         status = errors.timeout("request did not complete within the allotted timeout").status
     except ActorError as error:
@@ -50,12 +50,14 @@ async def convert_errors(call_next: Handler, exchange: Exchange) -> web.StreamRe
     except Exception as error:
         exchange.server.actor.context.log.exception("an HTTP request failed", path=exchange.request.path)
         status = errors.internal(str(error)).status
-    return status_answer(status, DEFAULT_VIEW)
+    return build_status_response(status, DEFAULT_VIEW)
 
 
-async def authenticate_caller(callers: Callers, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
+async def authenticate_caller(
+    callers: CallerAuthenticator, call_next: Handler, exchange: Exchange
+) -> web.StreamResponse:
     """Set the identity of the exchange. Raises Unauthorized, or Forbidden for a refused impersonation."""
-    exchange.identity = await callers.identity(exchange.request, REQUEST_SECONDS)
+    exchange.identity = await callers.authenticate(exchange.request, REQUEST_SECONDS)
     return await call_next(exchange)
 
 
@@ -63,8 +65,8 @@ async def authorize_path(call_next: Handler, exchange: Exchange) -> web.StreamRe
     """Authorize the request as a non-resource URL, and name its priority level in the response."""
     request, api = exchange.request, exchange.server.api
     verb = "get" if request.method == "HEAD" else request.method.lower()
-    seconds = timeout_seconds(request.query.get("timeout", ""))
-    begin(api)
+    seconds = parse_timeout(request.query.get("timeout", ""))
+    audit_request_received(api)
     decision = await api.ask(Authorize(exchange.user, verb, request.path), seconds)
     if decision.status is not None:
         raise errors.from_status(decision.status)

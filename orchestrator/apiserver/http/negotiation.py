@@ -12,12 +12,13 @@ YAML = "application/yaml"
 PROTOBUF = "application/vnd.kubernetes.protobuf"
 ACCEPTED = (JSON, YAML)
 ACCEPTED_BODIES = (JSON, YAML, PROTOBUF)
-REMEMBERED = 256
+CACHE_SIZE = 256
 
 
 @dataclass(frozen=True, slots=True)
 class MediaType:
-    """``as_kind`` is the ``as`` parameter: Table, PartialObjectMetadata(List) or APIGroupDiscoveryList."""
+    """A media type with its parameters. ``as_kind`` is the ``as`` parameter: Table, PartialObjectMetadata(List) or
+    APIGroupDiscoveryList."""
 
     type: str
     parameters: dict[str, str] = field(default_factory=dict)
@@ -27,27 +28,27 @@ class MediaType:
         return self.parameters.get("as", "")
 
 
-@lru_cache(REMEMBERED)
+@lru_cache(CACHE_SIZE)
 def parse_accept(header: str) -> tuple[MediaType, ...]:
     """The media types of an ``Accept`` header, by descending quality."""
     clauses = [parse_media_type(part) for part in header.split(",") if part.strip()]
-    return tuple(sorted(clauses, key=lambda clause: -_quality(clause)))
+    return tuple(sorted(clauses, key=lambda clause: -_parse_quality(clause)))
 
 
-@lru_cache(REMEMBERED)
+@lru_cache(CACHE_SIZE)
 def parse_media_type(text: str) -> MediaType:
     name, *rest = text.split(";")
     pairs = (part.partition("=") for part in rest if part.strip())
     return MediaType(name.strip().lower(), {key.strip(): value.strip().strip('"') for key, _, value in pairs})
 
 
-def unacceptable() -> errors.StatusError:
+def not_acceptable_error() -> errors.StatusError:
     streams = ";stream=watch, ".join((JSON, PROTOBUF)) + ";stream=watch"
     available = f"Available representations: {', '.join(ACCEPTED_BODIES)}, {streams}"
     return errors.status(406, "NotAcceptable", f"406: Not Acceptable\n\n{available}", {})
 
 
-def _quality(clause: MediaType) -> float:
+def _parse_quality(clause: MediaType) -> float:
     try:
         return float(clause.parameters.get("q", "1"))
     except ValueError:
@@ -61,8 +62,8 @@ VIEWS = {
 }
 
 
-@lru_cache(REMEMBERED)
-def choose(header: str, *, views: bool = True) -> MediaType:
+@lru_cache(CACHE_SIZE)
+def negotiate_media_type(header: str, *, views: bool = True) -> MediaType:
     """The preferred media type that the server supports, protobuf only if there is no other. Raises NotAcceptable."""
     if not header:
         return MediaType(JSON)
@@ -73,7 +74,7 @@ def choose(header: str, *, views: bool = True) -> MediaType:
                 return MediaType(JSON)
             if clause.type in types and _is_served(clause, views):
                 return clause
-    raise unacceptable()
+    raise not_acceptable_error()
 
 
 def _is_served(clause: MediaType, views: bool) -> bool:

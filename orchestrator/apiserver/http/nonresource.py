@@ -11,28 +11,28 @@ from aiohttp import web
 from actors import ActorError
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.door_messages import Fetch
+from orchestrator.apiserver.door_messages import FetchServerInfo
 from orchestrator.apiserver.http.aggregated import forward_if_aggregated
-from orchestrator.apiserver.http.answers import View, document_answer
+from orchestrator.apiserver.http.answers import ResponseFormat, build_document_response
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
-from orchestrator.apiserver.http.measures import Requests, collect_actor_metrics, collect_flow_control_metrics
+from orchestrator.apiserver.http.measures import RequestMetrics, collect_actor_metrics, collect_flow_control_metrics
 from orchestrator.apiserver.http.middleware import DEFAULT_VIEW
 from orchestrator.apiserver.http.negotiation import JSON, MediaType
 from orchestrator.apiserver.http.plain import (
     METRICS_TEXT,
     Document,
+    find_api_document,
     health_document,
     health_metrics,
-    plain_document,
     process_metrics,
-    respond,
+    respond_with_document,
 )
-from orchestrator.apiserver.http.query import boolean
+from orchestrator.apiserver.http.query import parse_boolean
 from orchestrator.apiserver.http.routing import Exchange, ServerState
-from orchestrator.apiserver.kubelets.exposition import expose
+from orchestrator.apiserver.kubelets.exposition import encode_metrics
 
 if TYPE_CHECKING:
-    from orchestrator.apiserver.aggregation.openapi import Descriptions
+    from orchestrator.apiserver.aggregation.openapi import OpenApiAggregator
 
 BROWSERS = ("curl", "Wget", "Mozilla")
 """The prefixes of the user agents that get indented JSON by default."""
@@ -50,16 +50,16 @@ async def serve_health_metrics(exchange: Exchange) -> web.Response:
     return _respond_with_document(exchange.request, health_metrics(ready=await _check_readiness(exchange.server)))
 
 
-async def serve_metrics(requests: Requests, exchange: Exchange) -> web.Response:
+async def serve_metrics(requests: RequestMetrics, exchange: Exchange) -> web.Response:
     """Serve the metrics of the process, the requests, the priority levels and the actors."""
     context = exchange.server.actor.context
-    levels = (await exchange.server.api.ask(Fetch("flows"), REQUEST_SECONDS)).body or {}
+    levels = (await exchange.server.api.ask(FetchServerInfo("flows"), REQUEST_SECONDS)).body or {}
     families = [
         *requests.collect_metrics(),
         *collect_flow_control_metrics(levels),
         *collect_actor_metrics(context.system.tree()),
     ]
-    body = await context.blocking(expose, families)  # thousands of samples would block the event loop
+    body = await context.blocking(encode_metrics, families)  # thousands of samples would block the event loop
     return _respond_with_document(exchange.request, Document(process_metrics() + body, METRICS_TEXT))
 
 
@@ -86,7 +86,7 @@ class ApiDocuments:
 
     def __init__(self, get_address: Callable[[], str]) -> None:
         self._get_address = get_address
-        self._descriptions: Descriptions | None = None
+        self._descriptions: OpenApiAggregator | None = None
 
     async def serve_document(self, exchange: Exchange) -> web.StreamResponse:
         request = exchange.request
@@ -98,22 +98,22 @@ class ApiDocuments:
     async def _build_document(self, server: ServerState, path: str, accept: str) -> Document | None:
         """The document at a path. OpenAPI documents are built in a thread, because they would block the event loop."""
         context, config, definitions = server.actor.context, server.config, server.definitions
-        catalog, address = await definitions.current(), self._get_address()
+        catalog, address = await definitions.refresh_catalog(), self._get_address()
         if path.startswith("/openapi"):
-            document = await context.blocking(plain_document, path, accept, config, address, catalog)
+            document = await context.blocking(find_api_document, path, accept, config, address, catalog)
         else:
-            document = plain_document(path, accept, config, address, catalog)
+            document = find_api_document(path, accept, config, address, catalog)
         if not definitions.apis:
             return document
         from orchestrator.apiserver.aggregation import documents, openapi
 
         if path.rstrip("/") != openapi.PATH:
-            return documents.with_apis(path, document, list(definitions.apis.values()))
+            return documents.add_aggregated_apis(path, document, list(definitions.apis.values()))
         if self._descriptions is None:
-            self._descriptions = openapi.Descriptions(context, server.api, config.front_proxy)
-        json_document = await context.blocking(plain_document, path, "", config, address, catalog)
+            self._descriptions = openapi.OpenApiAggregator(context, server.api, config.front_proxy)
+        json_document = await context.blocking(find_api_document, path, "", config, address, catalog)
         assert json_document is not None
-        return await self._descriptions.merged(json_document, accept, definitions.apis.values())
+        return await self._descriptions.get_merged_document(json_document, accept, definitions.apis.values())
 
 
 def make_not_found_response() -> web.Response:
@@ -123,23 +123,25 @@ def make_not_found_response() -> web.Response:
 
 def wants_indented_json(request: web.BaseRequest) -> bool:
     pretty = request.query.get("pretty")
-    return boolean(pretty) if pretty is not None else request.headers.get("User-Agent", "").startswith(BROWSERS)
+    return parse_boolean(pretty) if pretty is not None else request.headers.get("User-Agent", "").startswith(BROWSERS)
 
 
 def _respond_with_document(request: web.BaseRequest, document: Document) -> web.Response:
-    view = View(MediaType(JSON), wants_indented_json(request), "gzip" in request.headers.get("Accept-Encoding", ""))
-    return respond(document, view, request.headers.get("If-None-Match", ""))
+    view = ResponseFormat(
+        MediaType(JSON), wants_indented_json(request), "gzip" in request.headers.get("Accept-Encoding", "")
+    )
+    return respond_with_document(document, view, request.headers.get("If-None-Match", ""))
 
 
 async def _check_readiness(server: ServerState) -> bool:
     try:
-        return (await server.api.ask(Fetch("ready"))).body is not None
+        return (await server.api.ask(FetchServerInfo("ready"))).body is not None
     except ActorError:
         return False
 
 
 async def _fetch_issuer_document(server: ServerState, name: str) -> web.Response:
-    body: Object | None = (await server.api.ask(Fetch(name), REQUEST_SECONDS)).body
+    body: Object | None = (await server.api.ask(FetchServerInfo(name), REQUEST_SECONDS)).body
     if body is None:
         raise errors.no_such_route()
-    return document_answer(200, orjson.dumps(body), DEFAULT_VIEW, {})
+    return build_document_response(200, orjson.dumps(body), DEFAULT_VIEW, {})

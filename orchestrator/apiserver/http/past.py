@@ -14,8 +14,8 @@ from aiohttp import web
 
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.timestamps import rfc3339_micro
-from orchestrator.apiserver.door_messages import FindPast, FoundMoment
-from orchestrator.apiserver.http.paths import ResourcePath, resource_path
+from orchestrator.apiserver.door_messages import FindRevision, FoundRevision
+from orchestrator.apiserver.http.paths import ResourcePath, parse_resource_path
 from orchestrator.apiserver.http.routing import Exchange, Handler
 from orchestrator.client.protocol import Verb
 
@@ -27,7 +27,7 @@ READ = (Verb.GET, Verb.LIST)
 MEASURED = "metrics.k8s.io"
 
 
-ResourceHandler = Callable[[Exchange, ResourcePath, FoundMoment], Awaitable[web.StreamResponse]]
+ResourceHandler = Callable[[Exchange, ResourcePath, FoundRevision], Awaitable[web.StreamResponse]]
 
 
 async def serve_past(
@@ -38,23 +38,24 @@ async def serve_past(
     text, _, rest = request.path.removeprefix(AT).partition("/")
     if "system:unauthenticated" in exchange.user.groups:
         raise errors.unauthorized()
-    path = resource_path(f"/{rest}")
+    path = parse_resource_path(f"/{rest}")
     if rest and path is None:
         if not rest.startswith(DOCUMENTS):
             raise errors.no_such_route()
         document_request = request.clone(rel_url=request.rel_url.with_path(f"/{rest}"))
         return await serve_document(replace(exchange, request=document_request))
-    found: FoundMoment = await exchange.server.api.ask(FindPast(text), REQUEST_SECONDS)
-    if found.status is not None:
-        raise errors.from_status(found.status)
+    past: FoundRevision = await exchange.server.api.ask(FindRevision(text), REQUEST_SECONDS)
+    if past.status is not None:
+        raise errors.from_status(past.status)
     if path is None:
-        body = {"revision": found.revision, "time": rfc3339_micro(found.at)}
+        body = {"revision": past.revision, "time": rfc3339_micro(past.at)}
         return web.Response(body=orjson.dumps(body), content_type="application/json")
-    return await serve_resource(exchange, path, found)
+    return await serve_resource(exchange, path, past)
 
 
-def check(verb: Verb, group: str, subresource: str) -> None:
-    """Only stored objects can be read at an earlier moment."""
+def require_readable_in_past(verb: Verb, group: str, subresource: str) -> None:
+    """Check that a request reads stored objects, since nothing else can be read at an earlier time. Raises
+    BadRequest."""
     if verb not in READ or subresource:
         raise errors.bad_request("only objects and lists of them can be read at an earlier moment")
     if group == MEASURED:

@@ -10,9 +10,10 @@ NAMESPACE_SUBRESOURCES = frozenset(("status", "finalize"))
 
 
 class ResourcePath(msgspec.Struct, frozen=True):
-    """``rest``: the path after the ``proxy`` subresource, with its trailing slash; "" if nothing follows.
+    """The parsed URL path of a resource.
 
-    ``watch``: the path has the deprecated ``/watch/`` prefix.
+    ``rest`` is the path after the ``proxy`` subresource, with its trailing slash; "" if nothing follows. ``watch`` says
+    that the path has the deprecated ``/watch/`` prefix.
     """
 
     target: Target
@@ -20,7 +21,7 @@ class ResourcePath(msgspec.Struct, frozen=True):
     watch: bool = False
 
 
-def resource_path(path: str) -> ResourcePath | None:
+def parse_resource_path(path: str) -> ResourcePath | None:
     """Parse a path; None if it is not the path of a resource."""
     parts = list(filter(None, path.split("/")))
     if not parts:
@@ -32,10 +33,10 @@ def resource_path(path: str) -> ResourcePath | None:
     else:
         return None
     watch = rest[0] == "watch"
-    return _named(group, version, rest[1:] if watch else rest, path, watch)
+    return _parse_resource_segments(group, version, rest[1:] if watch else rest, path, watch)
 
 
-def _named(group: str, version: str, parts: list[str], path: str, watch: bool) -> ResourcePath | None:
+def _parse_resource_segments(group: str, version: str, parts: list[str], path: str, watch: bool) -> ResourcePath | None:
     namespace = ""
     if not parts:
         return None

@@ -12,12 +12,12 @@ import orjson
 from aiohttp import web
 
 from orchestrator.api import discovery, openapi_protobuf
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.http.answers import View, document_answer
+from orchestrator.apiserver.http.answers import ResponseFormat, build_document_response
 from orchestrator.apiserver.http.negotiation import parse_accept
-from orchestrator.apiserver.kubelets.exposition import Family, expose
+from orchestrator.apiserver.kubelets.exposition import MetricFamily, encode_metrics
 
 AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 METRICS_TEXT = "text/plain; version=0.0.4; charset=utf-8"
@@ -34,38 +34,40 @@ class Document:
     vary: bool = False
 
 
-def tag_of(body: bytes) -> str:
+def compute_etag(body: bytes) -> str:
     return hashlib.sha256(body).hexdigest().upper()
 
 
 @dataclass(frozen=True, slots=True)
-class Kept:
+class DocumentCache:
     """The cached API documents, by name, for one generation of the catalog of resources."""
 
     generation: int
     documents: dict[str, Document]
 
 
-_KEPT: WeakKeyDictionary[Catalog, Kept] = WeakKeyDictionary()
-"""With hundreds of definitions a document has megabytes, so those of earlier generations are not kept."""
+_CACHES: WeakKeyDictionary[ResourceCatalog, DocumentCache] = WeakKeyDictionary()
+"""With hundreds of definitions a document has megabytes, so those of earlier generations are not cached."""
 
 
-def kept(catalog: Catalog, name: str, make: Callable[[], Document | None]) -> Document | None:
+def get_cached_document(catalog: ResourceCatalog, name: str, make: Callable[[], Document | None]) -> Document | None:
     """The document from ``make``, which is called once for each generation of the catalog."""
-    held = _KEPT.get(catalog)
-    if held is None or held.generation != catalog.generation:
-        held = _KEPT[catalog] = Kept(catalog.generation, {})
-    found = held.documents.get(name) or make()
-    if found is not None:
-        held.documents[name] = found
-    return found
+    cache = _CACHES.get(catalog)
+    if cache is None or cache.generation != catalog.generation:
+        cache = _CACHES[catalog] = DocumentCache(catalog.generation, {})
+    document = cache.documents.get(name) or make()
+    if document is not None:
+        cache.documents[name] = document
+    return document
 
 
-def tagged(body: bytes, content_type: str = "application/json") -> Document:
-    return Document(body, content_type, tag_of(body), vary=True)
+def build_tagged_document(body: bytes, content_type: str = "application/json") -> Document:
+    return Document(body, content_type, compute_etag(body), vary=True)
 
 
-def plain_document(path: str, accept: str, config: ServerConfig, address: str, catalog: Catalog) -> Document | None:
+def find_api_document(
+    path: str, accept: str, config: ServerConfig, address: str, catalog: ResourceCatalog
+) -> Document | None:
     """The document at ``path``, or None."""
     path = path.rstrip("/") or "/"
     if path in ("/api", "/apis"):
@@ -79,11 +81,13 @@ def plain_document(path: str, accept: str, config: ServerConfig, address: str, c
     return group_document(parts, catalog)
 
 
-def discovery_document(path: str, accept: str, address: str, catalog: Catalog) -> Document | None:
+def discovery_document(path: str, accept: str, address: str, catalog: ResourceCatalog) -> Document | None:
     """Aggregated discovery if the client accepts it, else the legacy document."""
     if wants_aggregated(accept):
-        return kept(catalog, f"aggregated {path}", lambda: _aggregated(catalog, core=path == "/api"))
-    legacy = discovery.api_versions(address) if path == "/api" else discovery.api_group_list(catalog.served)
+        return get_cached_document(
+            catalog, f"aggregated {path}", lambda: _build_aggregated_discovery(catalog, core=path == "/api")
+        )
+    legacy = discovery.build_api_versions(address) if path == "/api" else discovery.build_api_group_list(catalog.served)
     return Document(orjson.dumps(legacy), vary=True)
 
 
@@ -97,35 +101,37 @@ def wants_aggregated(accept: str) -> bool:
     return False
 
 
-def _aggregated(catalog: Catalog, *, core: bool) -> Document:
-    return tagged(orjson.dumps(discovery.aggregated(catalog.served, core=core)), AGGREGATED)
+def _build_aggregated_discovery(catalog: ResourceCatalog, *, core: bool) -> Document:
+    return build_tagged_document(
+        orjson.dumps(discovery.build_aggregated_discovery(catalog.served, core=core)), AGGREGATED
+    )
 
 
-def group_document(parts: list[str], catalog: Catalog) -> Document | None:
+def group_document(parts: list[str], catalog: ResourceCatalog) -> Document | None:
     resources = catalog.served
-    found: Object | None = None
+    content: Object | None = None
     match parts:
         case ["api", version]:
-            found = discovery.api_resource_list("", version, resources)
+            content = discovery.build_api_resource_list("", version, resources)
         case ["apis", group]:
-            found = discovery.api_group(group, resources)
+            content = discovery.build_api_group(group, resources)
         case ["apis", group, version]:
-            found = discovery.api_resource_list(group, version, resources)
-    return None if found is None else Document(orjson.dumps(found))
+            content = discovery.build_api_resource_list(group, version, resources)
+    return None if content is None else Document(orjson.dumps(content))
 
 
-def openapi_document(parts: list[str], accept: str, catalog: Catalog) -> Document | None:
+def openapi_document(parts: list[str], accept: str, catalog: ResourceCatalog) -> Document | None:
     match parts:
         case ["openapi", "v2"] if wants_protobuf(accept):
-            return kept(catalog, "v2 as protobuf", lambda: _openapi_v2_protobuf(catalog))
+            return get_cached_document(catalog, "v2 as protobuf", lambda: _build_openapi_v2_protobuf(catalog))
         case ["openapi", "v2"]:
-            return kept(catalog, "v2", lambda: _openapi_v2(catalog))
+            return get_cached_document(catalog, "v2", lambda: _build_openapi_v2(catalog))
         case ["openapi", "v3"]:
-            return kept(catalog, "v3", lambda: _openapi_v3_root(catalog))
+            return get_cached_document(catalog, "v3", lambda: _build_openapi_v3_root(catalog))
         case ["openapi", "v3", *rest]:
             name = "/".join(rest)
-            found = kept(catalog, f"v3/{name}", lambda: _openapi_v3(catalog, name))
-            return found or Document(b"", content_type="", code=404)
+            document = get_cached_document(catalog, f"v3/{name}", lambda: _build_openapi_v3(catalog, name))
+            return document or Document(b"", content_type="", code=404)
     return None
 
 
@@ -135,33 +141,33 @@ def wants_protobuf(accept: str) -> bool:
     return first in openapi_protobuf.CONTENT_TYPES
 
 
-def _openapi_v2_protobuf(catalog: Catalog) -> Document:
+def _build_openapi_v2_protobuf(catalog: ResourceCatalog) -> Document:
     from orchestrator.api import openapi
 
-    made = openapi_protobuf.document(openapi.openapi_v2(catalog.resources, catalog.schemas))
-    return tagged(made, openapi_protobuf.CONTENT_TYPE)
+    body = openapi_protobuf.encode_document(openapi.build_openapi_v2(catalog.resources, catalog.schemas))
+    return build_tagged_document(body, openapi_protobuf.CONTENT_TYPE)
 
 
-def _openapi_v2(catalog: Catalog) -> Document:
+def _build_openapi_v2(catalog: ResourceCatalog) -> Document:
     from orchestrator.api import openapi
 
-    return tagged(orjson.dumps(openapi.openapi_v2(catalog.resources, catalog.schemas)))
+    return build_tagged_document(orjson.dumps(openapi.build_openapi_v2(catalog.resources, catalog.schemas)))
 
 
-def _openapi_v3_root(catalog: Catalog) -> Document:
+def _build_openapi_v3_root(catalog: ResourceCatalog) -> Document:
     from orchestrator.api import openapi
 
-    return tagged(orjson.dumps(openapi.openapi_v3_root(catalog.resources, catalog.fingerprints)))
+    return build_tagged_document(orjson.dumps(openapi.build_openapi_v3_index(catalog.resources, catalog.fingerprints)))
 
 
-def _openapi_v3(catalog: Catalog, name: str) -> Document | None:
+def _build_openapi_v3(catalog: ResourceCatalog, name: str) -> Document | None:
     from orchestrator.api import openapi
 
-    made = openapi.openapi_v3(name, catalog.resources, catalog.schemas)
-    return None if made is None else tagged(orjson.dumps(made))
+    content = openapi.build_openapi_v3(name, catalog.resources, catalog.schemas)
+    return None if content is None else build_tagged_document(orjson.dumps(content))
 
 
-def version_document(config: ServerConfig, catalog: Catalog) -> Document:
+def version_document(config: ServerConfig, catalog: ResourceCatalog) -> Document:
     info = {
         "major": config.major,
         "minor": config.minor,
@@ -189,20 +195,21 @@ def process_metrics() -> bytes:
     return generate_latest(REGISTRY)
 
 
-def root_document(config: ServerConfig, catalog: Catalog) -> Document:
+def root_document(config: ServerConfig, catalog: ResourceCatalog) -> Document:
     groups = {resource.root for resource in catalog.served}
     names = ["/api", "/apis", "/healthz", "/livez", "/metrics", "/openapi/v2", "/openapi/v3", "/readyz", "/version"]
     return Document(orjson.dumps({"paths": sorted([*names, *groups])}))
 
 
-FIXED: dict[str, Callable[[ServerConfig, Catalog], Document]] = {
+FIXED: dict[str, Callable[[ServerConfig, ResourceCatalog], Document]] = {
     "/": root_document,
     "/version": version_document,
 }
 
 
 def health_document(path: str, *, verbose: bool, ready: bool) -> Document:
-    """``ok``, or with ``verbose`` or after a failure the result of each check. 404 for an unknown check."""
+    """The document of a health endpoint: ``ok``, or with ``verbose`` or after a failure the result of each check. 404
+    for an unknown check."""
     name, _, check = path.strip("/").partition("/")
     if check and check not in CHECKS:
         return Document(b"404 page not found\n", "text/plain; charset=utf-8", code=404)
@@ -210,23 +217,28 @@ def health_document(path: str, *, verbose: bool, ready: bool) -> Document:
     if not verbose and ready:
         return Document(b"ok", "text/plain; charset=utf-8")
     checks = [check] if check else list(CHECKS)
-    lines = [f"[+]{one} ok" if ready or one == "ping" else f"[-]{one} failed: reason withheld" for one in checks]
+    lines = [
+        f"[+]{check_name} ok" if ready or check_name == "ping" else f"[-]{check_name} failed: reason withheld"
+        for check_name in checks
+    ]
     lines.append(f"{name} check {'passed' if ready else 'failed'}")
     return Document("\n".join([*lines, ""]).encode(), "text/plain; charset=utf-8", code=code)
 
 
 def health_metrics(*, ready: bool) -> Document:
-    """``/metrics/slis``: the result of each health check, 1 or 0."""
+    """The document ``/metrics/slis``: the result of each health check, 1 or 0."""
     rows = [
         ((check, endpoint), ready or endpoint == "livez" or check == "ping")
         for endpoint in ("healthz", "livez", "readyz")
         for check in CHECKS
     ]
     description = "[STABLE] This metric records the result of all healthchecks."
-    return Document(expose([Family("kubernetes_healthcheck", description, ("name", "type"), rows)]), METRICS_TEXT)
+    return Document(
+        encode_metrics([MetricFamily("kubernetes_healthcheck", description, ("name", "type"), rows)]), METRICS_TEXT
+    )
 
 
-def respond(document: Document, view: View, if_none_match: str) -> web.Response:
+def respond_with_document(document: Document, view: ResponseFormat, if_none_match: str) -> web.Response:
     """The HTTP response, or 304 if the client's ``If-None-Match`` has the current ETag."""
     if not document.body:
         return web.Response(status=document.code)
@@ -239,6 +251,6 @@ def respond(document: Document, view: View, if_none_match: str) -> web.Response:
         headers["Vary"] = "Accept"
     if not document.content_type.startswith("application/json"):
         return web.Response(status=document.code, body=document.body, headers=headers)
-    made = document_answer(document.code, document.body, view, {})
-    made.headers.update(headers)
-    return made
+    response = build_document_response(document.code, document.body, view, {})
+    response.headers.update(headers)
+    return response

@@ -20,76 +20,76 @@ WRITING = frozenset(("CreateOptions", "UpdateOptions", "PatchOptions"))
 """The options of requests that have a field manager."""
 
 
-def boolean(text: str) -> bool:
-    """As in Kubernetes, every value except ``0`` and the spellings of ``false`` is true."""
+def parse_boolean(text: str) -> bool:
+    """Parse a boolean. As in Kubernetes, every value except ``0`` and the spellings of ``false`` is true."""
     return text not in FALSE
 
 
-def integer(text: str) -> int:
+def parse_integer(text: str) -> int:
     if not text.lstrip("-").isdecimal():
         raise errors.bad_request(f"strconv.ParseInt: parsing {quote(text)}: invalid syntax")
     return int(text)
 
 
-def positive(text: str) -> int:
+def parse_limit(text: str) -> int:
     """Parse a limit. A negative value becomes 0, which means no limit."""
-    return max(integer(text), 0)
+    return max(parse_integer(text), 0)
 
 
-def text_of(text: str) -> str:
+def parse_string(text: str) -> str:
     return text
 
 
 FIELDS: dict[str, tuple[str, Callable[[str], Any]]] = {
-    "labelSelector": ("label_selector", text_of),
-    "fieldSelector": ("field_selector", text_of),
-    "limit": ("limit", positive),
-    "continue": ("continue_token", text_of),
-    "resourceVersion": ("resource_version", text_of),
-    "resourceVersionMatch": ("resource_version_match", text_of),
-    "sendInitialEvents": ("send_initial_events", boolean),
-    "allowWatchBookmarks": ("allow_bookmarks", boolean),
-    "timeoutSeconds": ("timeout_seconds", integer),
-    "fieldManager": ("field_manager", text_of),
-    "fieldValidation": ("field_validation", text_of),
-    "force": ("force", boolean),
-    "gracePeriodSeconds": ("grace_period_seconds", integer),
-    "propagationPolicy": ("propagation_policy", text_of),
+    "labelSelector": ("label_selector", parse_string),
+    "fieldSelector": ("field_selector", parse_string),
+    "limit": ("limit", parse_limit),
+    "continue": ("continue_token", parse_string),
+    "resourceVersion": ("resource_version", parse_string),
+    "resourceVersionMatch": ("resource_version_match", parse_string),
+    "sendInitialEvents": ("send_initial_events", parse_boolean),
+    "allowWatchBookmarks": ("allow_bookmarks", parse_boolean),
+    "timeoutSeconds": ("timeout_seconds", parse_integer),
+    "fieldManager": ("field_manager", parse_string),
+    "fieldValidation": ("field_validation", parse_string),
+    "force": ("force", parse_boolean),
+    "gracePeriodSeconds": ("grace_period_seconds", parse_integer),
+    "propagationPolicy": ("propagation_policy", parse_string),
 }
 
 
-def options_of(query: Mapping[str, str], kind: str) -> Options:
+def parse_query_options(query: Mapping[str, str], kind: str) -> Options:
     """Parse the query. ``kind`` names the options in error messages. Raises BadRequest or Invalid."""
     if not query:
         return NO_OPTIONS
     values: dict[str, Any] = {}
     for name, text in query.items():
-        known = FIELDS.get(name)
-        if known is not None and (text or known[1] is text_of):
-            values[known[0]] = known[1](text)
+        option = FIELDS.get(name)
+        if option is not None and (text or option[1] is parse_string):
+            values[option[0]] = option[1](text)
     if "dryRun" in query:
         values["dry_run"] = True
     if query.get("orphanDependents"):
-        values.setdefault("propagation_policy", "Orphan" if boolean(query["orphanDependents"]) else "Background")
-    wrong = _faults(query) if kind in WRITING else _dry_run_faults(query)
-    if wrong:
-        raise errors.invalid("meta.k8s.io", kind, "", wrong)
+        values.setdefault("propagation_policy", "Orphan" if parse_boolean(query["orphanDependents"]) else "Background")
+    field_errors = _validate_write_options(query) if kind in WRITING else _validate_dry_run(query)
+    if field_errors:
+        raise errors.invalid("meta.k8s.io", kind, "", field_errors)
     return Options(**values)
 
 
-def _faults(query: Mapping[str, str]) -> list[FieldError]:
+def _validate_write_options(query: Mapping[str, str]) -> list[FieldError]:
     """The errors in the options that create, update and patch share."""
-    found = validate_field_manager(query.get("fieldManager", ""), Path("fieldManager"))
-    found.extend(_dry_run_faults(query))
+    field_errors = validate_field_manager(query.get("fieldManager", ""), Path("fieldManager"))
+    field_errors.extend(_validate_dry_run(query))
     validation = query.get("fieldValidation", "")
     if validation not in VALIDATIONS:
-        found.append(not_supported("fieldValidation", validation, VALIDATIONS))
-    return found
+        field_errors.append(not_supported("fieldValidation", validation, VALIDATIONS))
+    return field_errors
 
 
-def _dry_run_faults(query: Mapping[str, str]) -> list[FieldError]:
-    asked = query.get("dryRun", "All")
-    return [] if asked == "All" else [not_supported("dryRun", [asked], ("All",))]
+def _validate_dry_run(query: Mapping[str, str]) -> list[FieldError]:
+    value = query.get("dryRun", "All")
+    return [] if value == "All" else [not_supported("dryRun", [value], ("All",))]
 
 
 def default_manager(user_agent: str) -> str:

@@ -16,8 +16,8 @@ from actors import Actor, Ref
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.door_messages import ServerRequest
-from orchestrator.apiserver.http.definitions import Definitions
-from orchestrator.apiserver.http.paths import ResourcePath, resource_path
+from orchestrator.apiserver.http.definitions import CatalogReplica
+from orchestrator.apiserver.http.paths import ResourcePath, parse_resource_path
 from orchestrator.client.protocol import Identity
 
 ANY_METHOD = ("*",)
@@ -34,7 +34,7 @@ class ServerState:
     actor: Actor
     api: Ref[ServerRequest]
     config: ServerConfig
-    definitions: Definitions
+    definitions: CatalogReplica
 
 
 @dataclass(slots=True)
@@ -110,7 +110,7 @@ class Router:
             handler = _wrap_handler(route, middleware)
             if route.pattern in (CORE_RESOURCES, GROUP_RESOURCES):
                 self._resource_handlers[route.pattern] = handler
-            elif (path := resource_path(route.pattern)) is not None:
+            elif (path := parse_resource_path(route.pattern)) is not None:
                 self._resource_handlers[_make_resource_key(path)] = handler
             else:
                 self._path_handlers.append(handler)
@@ -119,7 +119,7 @@ class Router:
 
     def resolve_path(self, path: str) -> tuple[Handler, ResourcePath | None]:
         """The handler for a request's path, and the parsed path if the request is for a resource."""
-        parsed_path = resource_path(unquote(path))
+        parsed_path = parse_resource_path(unquote(path))
         if parsed_path is None:
             match = self._match_path(path)
             assert match is not None, "the last route matches every path"

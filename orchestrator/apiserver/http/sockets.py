@@ -19,13 +19,13 @@ def is_websocket(headers: Mapping[str, str]) -> bool:
     return headers.get("Upgrade", "").lower() == "websocket"
 
 
-def offered(headers: Mapping[str, str]) -> list[str]:
+def offered_subprotocols(headers: Mapping[str, str]) -> list[str]:
     """The subprotocols that the client offers, without the one that carries its token."""
     names = [name.strip() for name in headers.get("Sec-WebSocket-Protocol", "").split(",")]
     return [name for name in names if name and not name.startswith(TOKEN_PROTOCOL)]
 
 
-class Lines:
+class WebSocketLineWriter:
     """Sends each line of JSON as a text message."""
 
     def __init__(self, socket: web.WebSocketResponse) -> None:
@@ -36,8 +36,8 @@ class Lines:
             await self._socket.send_str(line.decode())
 
 
-class Chunks:
-    """Sends each piece of data as a message of its own."""
+class WebSocketChunkWriter:
+    """Sends each chunk of data as a message of its own."""
 
     def __init__(self, socket: web.WebSocketResponse) -> None:
         self._socket = socket
@@ -50,37 +50,39 @@ class Chunks:
 
 
 async def send_lines(request: web.BaseRequest, run: Callable[[Stream], Awaitable[None]]) -> web.WebSocketResponse:
-    """Serve a watch. Like Kubernetes, accept any subprotocol that the client offers: browsers require an answer."""
-    return await _send(request, offered(request.headers)[:1], lambda socket: run(Lines(socket)))
+    """Serve a watch. Like Kubernetes, accept any subprotocol that the client offers: browsers require a response."""
+    return await _serve_websocket(
+        request, offered_subprotocols(request.headers)[:1], lambda socket: run(WebSocketLineWriter(socket))
+    )
 
 
 async def send_chunks(request: web.BaseRequest, run: Callable[[Stream], Awaitable[None]]) -> web.WebSocketResponse:
-    """A log."""
-    return await _send(request, (BYTES, BASE64), lambda socket: run(Chunks(socket)))
+    """Serve a log over a WebSocket."""
+    return await _serve_websocket(request, (BYTES, BASE64), lambda socket: run(WebSocketChunkWriter(socket)))
 
 
-async def _send(
+async def _serve_websocket(
     request: web.BaseRequest, protocols: Sequence[str], run: Callable[[web.WebSocketResponse], Awaitable[None]]
 ) -> web.WebSocketResponse:
     """Accept the connection, and run until ``run`` ends or the client closes the socket."""
     socket = web.WebSocketResponse(protocols=protocols, timeout=2.0)
     await socket.prepare(request)
     work = asyncio.ensure_future(run(socket))
-    gone = asyncio.create_task(_closed(socket))
+    closed = asyncio.create_task(_wait_until_closed(socket))
     try:
-        await asyncio.wait((work, gone), return_when=asyncio.FIRST_COMPLETED)
+        await asyncio.wait((work, closed), return_when=asyncio.FIRST_COMPLETED)
         if work.done():
             work.result()
     except ConnectionError:
         pass  # the client left while a message was sent
     finally:
-        for task in (work, gone):
+        for task in (work, closed):
             task.cancel()
-        await asyncio.gather(work, gone, return_exceptions=True)
+        await asyncio.gather(work, closed, return_exceptions=True)
         await socket.close()
     return socket
 
 
-async def _closed(socket: web.WebSocketResponse) -> None:
+async def _wait_until_closed(socket: web.WebSocketResponse) -> None:
     async for _ in socket:
         pass  # messages of the client are ignored

@@ -1,4 +1,5 @@
-"""The requests of a door that run until somebody ends them: watches, logs, exec, port-forward and proxied requests."""
+"""The requests of an HTTP server that run until somebody ends them: watches, logs, exec, port-forward and proxied
+requests."""
 
 from __future__ import annotations
 
@@ -7,33 +8,33 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.http.watching import Finish
+from orchestrator.apiserver.http.watching import FinishWatch
 
 FINISH_SECONDS = 0.2
-"""How long a watch may take to send its last bytes when the door stops. A client that does not read is cut off."""
+"""How long a watch may take to send its last bytes when the server stops. A client that does not read is cut off."""
 
 
 class OpenStreams:
-    """Tracks long-running requests and ends them when the door stops, because aiohttp would wait for them."""
+    """Tracks long-running requests and ends them when the server stops, because aiohttp would wait for them."""
 
     def __init__(self, on_custom: Callable[[], None] = lambda: None) -> None:
-        """``on_custom`` is called when a custom kind is watched."""
+        """Create an empty set of streams. ``on_custom`` is called when a custom kind is watched."""
         self._on_custom = on_custom
         self._open: dict[asyncio.Task[Any], asyncio.Queue[Any] | None] = {}
-        self.custom: dict[asyncio.Queue[Any], CustomResource] = {}
+        self.custom_watches: dict[asyncio.Queue[Any], CustomResource] = {}
         """The resource of each open watch of a custom kind, keyed by the watch's frame queue."""
         self._stopping = False
 
     @contextmanager
-    def held(self, frames: asyncio.Queue[Any] | None = None, resource: Resource | None = None) -> Iterator[None]:
+    def track(self, frames: asyncio.Queue[Any] | None = None, resource: Resource | None = None) -> Iterator[None]:
         """Track the request of the current task. For a watch of ``resource``, pass its queue as ``frames``: the watch
         is then ended cleanly instead of being cancelled.
 
-        Raises ServiceUnavailable while the door stops: clients watch again as soon as a watch has ended.
+        Raises ServiceUnavailable while the server stops: clients watch again as soon as a watch has ended.
         """
         if self._stopping:
             raise errors.service_unavailable("the server is stopping")
@@ -41,30 +42,30 @@ class OpenStreams:
         assert task is not None, "a request is handled by a task"
         self._open[task] = frames
         if frames is not None and isinstance(resource, CustomResource):
-            self.custom[frames] = resource
+            self.custom_watches[frames] = resource
             self._on_custom()
         try:
             yield
         finally:
             del self._open[task]
             if frames is not None:
-                self.custom.pop(frames, None)
+                self.custom_watches.pop(frames, None)
 
-    def end_outdated(self, catalog: Catalog) -> None:
+    def end_outdated(self, catalog: ResourceCatalog) -> None:
         """End the watches of custom kinds whose definition was changed or removed: their objects look different now."""
-        for frames, resource in self.custom.items():
+        for frames, resource in self.custom_watches.items():
             current = catalog.resource(resource.group, resource.version, resource.plural)
             if not isinstance(current, CustomResource) or current.spec != resource.spec:
-                frames.put_nowait(Finish())
+                frames.put_nowait(FinishWatch())
 
-    async def end(self) -> None:
+    async def end_all(self) -> None:
         self._stopping = True
         tasks = list(self._open)
         for task, frames in self._open.items():
             if frames is None:
                 task.cancel()
             else:
-                frames.put_nowait(Finish())
+                frames.put_nowait(FinishWatch())
         if tasks:
             _, late = await asyncio.wait(tasks, timeout=FINISH_SECONDS)
             for task in late:

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 
 import orjson
 
-from orchestrator.api.apps import TEMPLATE_COUNT
+from orchestrator.api.apps import TEMPLATE_GENERATION
 from orchestrator.api.schema import Resource
-from orchestrator.apimachinery.encoded import Encoded, Object
-from orchestrator.apimachinery.tables import definitions, partial, row
+from orchestrator.apimachinery.encoded import EncodedObject, Object
+from orchestrator.apimachinery.tables import build_row, column_definitions, partial_object_metadata
 from orchestrator.apiserver.http.jsoncache import metadata_json
 from orchestrator.apiserver.objects import rules_of
 from orchestrator.client.protocol import Response
@@ -17,7 +17,7 @@ from orchestrator.client.protocol import Response
 
 def table_of(
     resource: Resource,
-    items: Sequence[Encoded],
+    items: Sequence[EncodedObject],
     now: float,
     *,
     include: str = "Metadata",
@@ -25,43 +25,50 @@ def table_of(
     columns: bool = True,
 ) -> Object:
     """A Table of the objects. ``include``: the part of each object in its row (Metadata, Object or None)."""
-    its = rules_of(resource)
-    rows = [_row(its.row(obj, now), obj, include, version) for obj in (item.decode() for item in items)]
-    if its.row_conditions is not None:
-        for made, item in zip(rows, items, strict=True):
-            conditions = its.row_conditions({"status": item.decode_status()})
+    kind_rules = rules_of(resource)
+    rows = [
+        _build_table_row(kind_rules.row(obj, now), obj, include, version) for obj in (item.decode() for item in items)
+    ]
+    if kind_rules.row_conditions is not None:
+        for table_row, item in zip(rows, items, strict=True):
+            conditions = kind_rules.row_conditions({"status": item.decode_status()})
             if conditions:
-                made["conditions"] = conditions
+                table_row["conditions"] = conditions
     return {
         "kind": "Table",
         "apiVersion": f"meta.k8s.io/{version}",
         "metadata": {},
-        "columnDefinitions": definitions(its.columns) if columns else [],
+        "columnDefinitions": column_definitions(kind_rules.columns) if columns else [],
         "rows": rows,
     }
 
 
-def _row(cells: list[object], obj: Object, include: str, version: str) -> Object:
+def _build_table_row(cells: list[object], obj: Object, include: str, version: str) -> Object:
     if obj.get("kind") == "DaemonSet":
-        obj = _without_count(obj)
+        obj = _strip_template_count(obj)
     match include:
         case "None":
-            return row(cells) | {"object": None}
+            return build_row(cells) | {"object": None}
         case "Object":
-            return row(cells, obj)
-    return row(cells, partial(obj) | {"apiVersion": f"meta.k8s.io/{version}"})
+            return build_row(cells, obj)
+    return build_row(cells, partial_object_metadata(obj) | {"apiVersion": f"meta.k8s.io/{version}"})
 
 
-def _without_count(obj: Object) -> Object:
-    """Removes the annotation ``TEMPLATE_COUNT``: Kubernetes builds tables from its internal type, which lacks it."""
+def _strip_template_count(obj: Object) -> Object:
+    """Removes the annotation ``TEMPLATE_GENERATION``: Kubernetes builds tables from its internal type, which lacks
+    it."""
     metadata = dict(obj["metadata"])
-    kept = {key: value for key, value in (metadata.pop("annotations", None) or {}).items() if key != TEMPLATE_COUNT}
-    return obj | {"metadata": metadata | ({"annotations": kept} if kept else {})}
+    annotations = {
+        key: value for key, value in (metadata.pop("annotations", None) or {}).items() if key != TEMPLATE_GENERATION
+    }
+    return obj | {"metadata": metadata | ({"annotations": annotations} if annotations else {})}
 
 
-def partial_of(encoded: Encoded, version: str = "v1") -> Object:
+def partial_of(encoded: EncodedObject, version: str = "v1") -> Object:
     """The object as PartialObjectMetadata, with its metadata as a fragment of JSON."""
-    return partial({"metadata": orjson.Fragment(metadata_json(encoded))}) | {"apiVersion": f"meta.k8s.io/{version}"}
+    return partial_object_metadata({"metadata": orjson.Fragment(metadata_json(encoded))}) | {
+        "apiVersion": f"meta.k8s.io/{version}"
+    }
 
 
 def list_metadata(response: Response) -> Object:

@@ -7,7 +7,7 @@ from aiohttp import web
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.http.paths import ResourcePath
-from orchestrator.apiserver.http.query import boolean
+from orchestrator.apiserver.http.query import parse_boolean
 from orchestrator.client.protocol import Verb
 
 OPTIONS_OF = {"POST": "CreateOptions", "PUT": "UpdateOptions", "PATCH": "PatchOptions", "DELETE": "DeleteOptions"}
@@ -41,8 +41,8 @@ def verb_of(request: web.BaseRequest, path: ResourcePath, resource: Resource) ->
     if request.method == "POST" and target.name and not target.subresource:
         raise errors.method_not_served()
     if request.method == "GET" and not target.subresource:
-        wanted = request.query.get("watch")
-        if path.watch or (wanted is not None and boolean(wanted)):
+        watch_parameter = request.query.get("watch")
+        if path.watch or (watch_parameter is not None and parse_boolean(watch_parameter)):
             return Verb.WATCH
     verb = verbs[bool(target.name)]
     if verb is Verb.DELETECOLLECTION and verb not in resource.verbs:
@@ -54,5 +54,5 @@ def body_kind(method: str, path: ResourcePath, resource: Resource) -> str:
     """The required kind of the request body; "" if the body is optional."""
     if method == "DELETE":
         return ""
-    below = resource.subresources.get(path.target.subresource)
-    return below.kind if below is not None else resource.kind
+    subresource = resource.subresources.get(path.target.subresource)
+    return subresource.kind if subresource is not None else resource.kind

@@ -15,13 +15,13 @@ from actors import Ref
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.audit.stages import COMPLETE, RECEIVED, STARTED
 from orchestrator.apiserver.authorizer import attributes_of
-from orchestrator.apiserver.door_messages import Report, ServerRequest
+from orchestrator.apiserver.door_messages import ReportAuditStage, ServerRequest
 from orchestrator.apiserver.http.negotiation import JSON
-from orchestrator.apiserver.http.paths import resource_path
-from orchestrator.client.protocol import ApiRequest, Identity, Origin, Request, Target, Verb
-from orchestrator.forwarding.headers import upgrade_of
+from orchestrator.apiserver.http.paths import parse_resource_path
+from orchestrator.client.protocol import ApiRequest, Identity, Request, RequestOrigin, Target, Verb
+from orchestrator.forwarding.headers import upgrade_protocol
 
-CURRENT: ContextVar[Visit | None] = ContextVar("visit", default=None)
+CURRENT: ContextVar[RequestAuditState | None] = ContextVar("visit", default=None)
 """The audit state of the request that the running task handles."""
 OK = 200
 UNAUTHORIZED = 401
@@ -29,85 +29,87 @@ CLIENT_GONE = 499
 """The status code after the client has disconnected; it is never sent."""
 
 
-class Visit:
-    """The audit state of one request. The API server's actor records the requests that it answers itself. The door
-    reports the start and the end of all other requests."""
+class RequestAuditState:
+    """The audit state of one request. The API server's actor records the requests that it answers itself. The HTTP
+    server reports the start and the end of all other requests."""
 
     def __init__(self, request: web.BaseRequest, audit_id: str, now: float) -> None:
         agent, uri = request.headers.get("User-Agent", ""), str(request.rel_url)
-        self.origin = Origin(audit_id, uri, source_addresses(request), agent, None, now)
-        self.who: Identity | None = None
+        self.origin = RequestOrigin(audit_id, uri, source_addresses(request), agent, None, now)
+        self.identity: Identity | None = None
         self.path = request.path
-        found = resource_path(unquote(request.path))
-        self.target: Target | None = None if found is None else found.target
+        parsed_path = parse_resource_path(unquote(request.path))
+        self.target: Target | None = None if parsed_path is None else parsed_path.target
         self.verb = "get" if request.method == "HEAD" else request.method.lower()
-        if found is not None:
-            watches = found.watch or request.query.get("watch") in ("1", "true")
-            self.verb = resource_verb(self.verb, named=bool(found.target.name), watches=watches)
+        if parsed_path is not None:
+            watches = parsed_path.watch or request.query.get("watch") in ("1", "true")
+            self.verb = resource_verb(self.verb, named=bool(parsed_path.target.name), watches=watches)
         self.code = 0
         """The status code that was sent to the client; 0 before the response begins."""
         self.received = False
         """Whether the request's first audit event has been written."""
         self.recorded = False
-        """Whether the API server's actor, not the door, writes the request's last audit event."""
+        """Whether the API server's actor, not the HTTP server, writes the request's last audit event."""
 
-    def tell(self, api: Ref[ServerRequest], stage: str, code: int = 0, status: Object | None = None) -> None:
+    def report_stage(self, api: Ref[ServerRequest], stage: str, code: int = 0, status: Object | None = None) -> None:
         path = "" if self.target is not None else self.path
-        api.tell_nowait(Report(self.origin, self.who, self.verb, self.target, path, stage, code, status))
+        api.tell_nowait(ReportAuditStage(self.origin, self.identity, self.verb, self.target, path, stage, code, status))
 
-    def begin(self, api: Ref[ServerRequest]) -> None:
+    def report_received(self, api: Ref[ServerRequest]) -> None:
         """Record that the request arrived. The API server's actor does not handle it, so it cannot record it itself."""
         self.received = True
-        self.tell(api, RECEIVED)
+        self.report_stage(api, RECEIVED)
 
-    def message(self, who: Identity, asked: Request) -> ApiRequest:
-        """The message for the API server, which audits the request. The door reports only the end of a watch."""
-        self.received, self.recorded = True, asked.verb != Verb.WATCH
-        self.target = msgspec.structs.replace(asked.target, name=attributes_of(asked).name)
-        return ApiRequest(who, asked, origin=self.origin)
+    def build_api_request(self, identity: Identity, request: Request) -> ApiRequest:
+        """The message for the API server, which audits the request. The HTTP server reports only the end of a watch."""
+        self.received, self.recorded = True, request.verb != Verb.WATCH
+        self.target = msgspec.structs.replace(request.target, name=attributes_of(request).name)
+        return ApiRequest(identity, request, origin=self.origin)
 
-    def start(self, api: Ref[ServerRequest], code: int) -> None:
+    def report_started(self, api: Ref[ServerRequest], code: int) -> None:
         """Record that a streaming response to the caller begins."""
         self.code = code
-        self.tell(api, STARTED, code)
+        self.report_stage(api, STARTED, code)
 
-    def end(self, api: Ref[ServerRequest], code: int, status: Object | None) -> None:
+    def report_complete(self, api: Ref[ServerRequest], code: int, status: Object | None) -> None:
         if self.recorded:
             return
-        if code == UNAUTHORIZED and self.who is None:
-            self.tell(api, STARTED, code, status)
+        if code == UNAUTHORIZED and self.identity is None:
+            self.report_stage(api, STARTED, code, status)
             return
         if not self.received:
-            self.begin(api)
+            self.report_received(api)
         if code == CLIENT_GONE and self.verb == Verb.WATCH:  # a disconnect is the normal end of a watch
             code = OK
-        self.tell(api, COMPLETE, self.code or code, status)
+        self.report_stage(api, COMPLETE, self.code or code, status)
 
 
-async def followed(visit: Visit, api: Ref[ServerRequest], answer: Awaitable[web.StreamResponse]) -> web.StreamResponse:
+async def await_and_audit(
+    audit_state: RequestAuditState, api: Ref[ServerRequest], pending_response: Awaitable[web.StreamResponse]
+) -> web.StreamResponse:
     """Await the response and record the end of the request in the audit log, also if it fails or is cancelled."""
-    CURRENT.set(visit)
+    CURRENT.set(audit_state)
     code, status = CLIENT_GONE, None
     try:
-        made = await answer
-        code = made.status
-        if code >= 400 and isinstance(made, web.Response) and isinstance(made.body, bytes):
-            status = orjson.loads(made.body) if made.content_type == JSON else None
+        response = await pending_response
+        code = response.status
+        if code >= 400 and isinstance(response, web.Response) and isinstance(response.body, bytes):
+            status = orjson.loads(response.body) if response.content_type == JSON else None
     finally:
-        visit.end(api, code, status)
-    return made
+        audit_state.report_complete(api, code, status)
+    return response
 
 
-def begin(api: Ref[ServerRequest]) -> None:
+def audit_request_received(api: Ref[ServerRequest]) -> None:
     """Record that a request arrived which the server does not answer itself."""
-    if (visit := CURRENT.get()) is not None:
-        visit.begin(api)
+    if (audit_state := CURRENT.get()) is not None:
+        audit_state.report_received(api)
 
 
-def start(api: Ref[ServerRequest], headers: Mapping[str, str]) -> None:
+def audit_response_started(api: Ref[ServerRequest], headers: Mapping[str, str]) -> None:
     """Record the start of a streaming response that the API server's actor does not send itself."""
-    if (visit := CURRENT.get()) is not None:
-        visit.start(api, 101 if upgrade_of(headers) else OK)
+    if (audit_state := CURRENT.get()) is not None:
+        audit_state.report_started(api, 101 if upgrade_protocol(headers) else OK)
 
 
 def resource_verb(method: str, *, named: bool, watches: bool) -> str:
@@ -123,14 +125,14 @@ def source_addresses(request: web.BaseRequest) -> tuple[str, ...]:
     """The addresses in the proxy headers, then the peer address of the connection. The client can forge all but the
     last."""
     headers = request.headers
-    named = [part.strip() for part in headers.get("X-Forwarded-For", "").split(",")]
-    if (real := headers.get("X-Real-Ip", "").strip()) not in named:
-        named.append(real)
-    found = [text for text in named if _is_address(text)]
+    forwarded = [part.strip() for part in headers.get("X-Forwarded-For", "").split(",")]
+    if (real := headers.get("X-Real-Ip", "").strip()) not in forwarded:
+        forwarded.append(real)
+    addresses = [text for text in forwarded if _is_address(text)]
     remote = request.remote or ""
-    if _is_address(remote) and found[-1:] != [remote]:
-        found.append(remote)
-    return tuple(found)
+    if _is_address(remote) and addresses[-1:] != [remote]:
+        addresses.append(remote)
+    return tuple(addresses)
 
 
 def _is_address(text: str) -> bool:

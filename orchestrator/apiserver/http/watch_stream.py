@@ -11,14 +11,14 @@ from aiohttp import web
 from actors import Actor, LoopClock, Mailbox, Ref, temporary
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.door_messages import ServerRequest
-from orchestrator.apiserver.http.answers import FLOW_HEADERS, View
-from orchestrator.apiserver.http.binary import WATCH_TYPE, Frames
+from orchestrator.apiserver.http.answers import FLOW_HEADERS, ResponseFormat
+from orchestrator.apiserver.http.binary import WATCH_TYPE, ProtobufFrameWriter
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.negotiation import JSON, PROTOBUF
 from orchestrator.apiserver.http.sockets import is_websocket, send_lines
 from orchestrator.apiserver.http.streams import OpenStreams
-from orchestrator.apiserver.http.watching import CREDIT_FRAMES, Stream, WatchForm, Watching, status_line
-from orchestrator.client.client import status_of
+from orchestrator.apiserver.http.watching import CREDIT_FRAMES, Stream, WatchEventEncoder, WatchWriter, status_line
+from orchestrator.client.client import decode_status
 from orchestrator.client.protocol import ApiRequest, Response
 
 WATCH_SECONDS = 1800.0
@@ -33,7 +33,7 @@ async def stream_watch(
     api: Ref[ServerRequest],
     request: web.BaseRequest,
     call: ApiRequest,
-    form: WatchForm,
+    encoder: WatchEventEncoder,
     streams: OpenStreams,
     audit_id: str,
     make_sink: Callable[[asyncio.Queue[Any]], Actor],
@@ -44,19 +44,19 @@ async def stream_watch(
     """
     frames: asyncio.Queue[Any] = asyncio.Queue()
     context = actor.context
-    with streams.held(frames, form.resource):
+    with streams.track(frames, encoder.resource):
         sink = await context.spawn(make_sink, frames, restart=temporary, mailbox=Mailbox(CREDIT_FRAMES * 2))
         try:
             message = ApiRequest(call.identity, call.request, sink, origin=call.origin)
             response: Response = await api.ask(message, REQUEST_SECONDS)
             if response.code in SENT_AS_EVENT:
-                return await refused_watch(request, form.view, status_of(response), audit_id)
+                return await send_watch_error(request, encoder.view, decode_status(response), audit_id)
             if response.code >= 400:
                 return response
             options = call.request.options
-            watching = Watching(
+            writer = WatchWriter(
                 response,
-                form,
+                encoder,
                 frames,
                 api,
                 options.allow_bookmarks,
@@ -65,17 +65,17 @@ async def stream_watch(
                 LoopClock(),  # the client waits in real time, even if the cluster's clock is virtual
             )
             if is_websocket(request.headers):
-                return await send_lines(request, watching.run)
-            stream = await event_stream(request, form.view, audit_id, response.flow)
-            await watching.run(_lines(stream, form.view))
+                return await send_lines(request, writer.run)
+            stream = await open_event_stream(request, encoder.view, audit_id, response.flow)
+            await writer.run(_wrap_for_format(stream, encoder.view))
             await stream.write_eof()
             return stream
         finally:
             await context.stop_child(sink)
 
 
-async def event_stream(
-    request: web.BaseRequest, view: View, audit_id: str, flow: tuple[str, str] | None = None
+async def open_event_stream(
+    request: web.BaseRequest, view: ResponseFormat, audit_id: str, flow: tuple[str, str] | None = None
 ) -> web.StreamResponse:
     """The beginning of a response that consists of events."""
     stream = web.StreamResponse(headers={"Cache-Control": "no-cache, private", "Audit-Id": audit_id})
@@ -87,16 +87,18 @@ async def event_stream(
     return stream
 
 
-async def refused_watch(request: web.BaseRequest, view: View, status: Object, audit_id: str) -> web.StreamResponse:
+async def send_watch_error(
+    request: web.BaseRequest, view: ResponseFormat, status: Object, audit_id: str
+) -> web.StreamResponse:
     """The whole response to a watch that fails with one of ``SENT_AS_EVENT``."""
     if is_websocket(request.headers):
         return await send_lines(request, lambda lines: lines.write(status_line(status)))
-    stream = await event_stream(request, view, audit_id)
-    await _lines(stream, view).write(status_line(status))
+    stream = await open_event_stream(request, view, audit_id)
+    await _wrap_for_format(stream, view).write(status_line(status))
     await stream.write_eof()
     return stream
 
 
-def _lines(stream: web.StreamResponse, view: View) -> Stream:
+def _wrap_for_format(stream: web.StreamResponse, view: ResponseFormat) -> Stream:
     """Returns a stream that takes lines of JSON and writes them in the response format of ``view``."""
-    return Frames(stream) if view.media.type == PROTOBUF else stream
+    return ProtobufFrameWriter(stream) if view.media.type == PROTOBUF else stream

@@ -16,9 +16,9 @@ import orjson
 from actors import Actor, Ref
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.encoded import Encoded, Object
+from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apiserver.door_messages import ServerRequest
-from orchestrator.apiserver.http.answers import View
+from orchestrator.apiserver.http.answers import ResponseFormat
 from orchestrator.apiserver.http.jsoncache import JsonCache
 from orchestrator.apiserver.http.tables import partial_of, table_of
 from orchestrator.client.protocol import Response
@@ -29,13 +29,13 @@ CREDIT_FRAMES = 64
 BOOKMARK_SECONDS = 55.0
 LAST_BOOKMARK_SECONDS = 2.0
 """A watch that is not longer than this ends without a bookmark: upstream sends the last one 2 s before the end."""
-PIECE_EVENTS = 32
+EVENTS_PER_WRITE = 32
 """Number of events per write, about 100 KB. The C library reuses buffers of this size, and other tasks can run between
 two writes."""
 INITIAL_END = "k8s.io/initial-events-end"
 
 
-class Finish(msgspec.Struct, frozen=True):
+class FinishWatch(msgspec.Struct, frozen=True):
     """A frame that ends the watch as its timeout does."""
 
 
@@ -54,19 +54,19 @@ class WatchSink(Actor):
 
 
 @dataclass(slots=True)
-class WatchForm:
+class WatchEventEncoder:
     """Encodes the events of a watch in the requested format."""
 
     resource: Resource
-    view: View
+    view: ResponseFormat
     cache: JsonCache
     now: Any
     first: bool = True
 
-    def line(self, kind: bytes, encoded: Encoded) -> bytes:
-        return b"".join((b'{"type":"', kind, b'","object":', self.body(encoded), b"}\n"))
+    def encode_event(self, kind: bytes, encoded: EncodedObject) -> bytes:
+        return b"".join((b'{"type":"', kind, b'","object":', self.encode_object(encoded), b"}\n"))
 
-    def body(self, encoded: Encoded) -> bytes:
+    def encode_object(self, encoded: EncodedObject) -> bytes:
         version = self.view.media.parameters.get("v", "v1")
         match self.view.media.as_kind:
             case "Table":
@@ -87,7 +87,7 @@ class WatchForm:
                 return orjson.dumps(partial_of(encoded, version))
         return self.cache.get(encoded, self.resource.api_version)
 
-    def bookmark(self, revision: int, *, initial_end: bool = False) -> bytes:
+    def encode_bookmark(self, revision: int, *, initial_end: bool = False) -> bytes:
         metadata: Object = {"resourceVersion": str(revision)}
         if initial_end:
             metadata["annotations"] = {INITIAL_END: "true"}
@@ -95,7 +95,7 @@ class WatchForm:
         match self.view.media.as_kind:
             case "Table":
                 obj: Object = {"kind": "Table", "apiVersion": f"meta.k8s.io/{version}", "metadata": metadata}
-                marked = partial_of(Encoded(b"\x80", b"", b"\x80")) | {"metadata": metadata}
+                marked = partial_of(EncodedObject(b"\x80", b"", b"\x80")) | {"metadata": metadata}
                 obj |= {"columnDefinitions": [], "rows": [{"cells": [], "object": marked}]}
             case "PartialObjectMetadata" | "PartialObjectMetadataList":
                 obj = {"kind": "PartialObjectMetadata", "apiVersion": f"meta.k8s.io/{version}", "metadata": metadata}
@@ -103,19 +103,19 @@ class WatchForm:
                 obj = {"kind": self.resource.kind, "apiVersion": self.resource.api_version, "metadata": metadata}
         return orjson.dumps({"type": "BOOKMARK", "object": obj}) + b"\n"
 
-    def events(self, events: list[Event]) -> bytes:
-        return b"".join([self.line(_kind(event), _encoded(event)) for event in events])
+    def encode_events(self, events: list[Event]) -> bytes:
+        return b"".join([self.encode_event(_get_event_type(event), _get_event_object(event)) for event in events])
 
 
-def _kind(event: Event) -> bytes:
+def _get_event_type(event: Event) -> bytes:
     if event.deleted:
         return b"DELETED"
     return b"ADDED" if event.created else b"MODIFIED"
 
 
-def _encoded(event: Event) -> Encoded:
+def _get_event_object(event: Event) -> EncodedObject:
     metadata, status, rest = event.value.parts
-    return Encoded(metadata, status, rest, event.value.mod_revision)
+    return EncodedObject(metadata, status, rest, event.value.mod_revision)
 
 
 def error_line(ended: WatchEnded) -> bytes:
@@ -133,11 +133,11 @@ def status_line(status: Object) -> bytes:
 
 
 @dataclass(slots=True)
-class Watching:
+class WatchWriter:
     """Writes an accepted watch to the client until its end."""
 
     response: Response
-    form: WatchForm
+    encoder: WatchEventEncoder
     frames: asyncio.Queue[Any]
     api: Ref[ServerRequest]
     bookmarks: bool
@@ -149,25 +149,25 @@ class Watching:
     async def run(self, stream: Stream) -> None:
         """Write events until the timeout, the end of the store's watch or the client's disconnect."""
         for item in self.response.items or ():
-            await stream.write(self.form.line(b"ADDED", item))
+            await stream.write(self.encoder.encode_event(b"ADDED", item))
         revision = self.response.revision
         if self.initial:
-            await stream.write(self.form.bookmark(revision, initial_end=True))
+            await stream.write(self.encoder.encode_bookmark(revision, initial_end=True))
         try:
-            await self._live(stream, revision)
+            await self._write_live_events(stream, revision)
         finally:
             self.api.tell_nowait(Unwatch(self.response.watch))
 
-    async def _live(self, stream: Stream, revision: int) -> None:
+    async def _write_live_events(self, stream: Stream, revision: int) -> None:
         end = self.clock.monotonic() + self.seconds
-        marked = self.clock.monotonic()
-        while (left := end - self.clock.monotonic()) > 0:
+        last_bookmark_time = self.clock.monotonic()
+        while (remaining := end - self.clock.monotonic()) > 0:
             try:
-                async with asyncio.timeout(left):
+                async with asyncio.timeout(remaining):
                     frame = await self.frames.get()
             except TimeoutError:
                 break
-            if isinstance(frame, Finish):
+            if isinstance(frame, FinishWatch):
                 break
             if isinstance(frame, WatchEnded):
                 await stream.write(error_line(frame))
@@ -175,10 +175,10 @@ class Watching:
             revision = frame.revision
             self.api.tell_nowait(WatchCredit(frame.watch, 1))
             events = frame.events
-            for start in range(0, len(events), PIECE_EVENTS):
-                await stream.write(self.form.events(events[start : start + PIECE_EVENTS]))
-            if self.bookmarks and self.clock.monotonic() - marked >= BOOKMARK_SECONDS:
-                marked = self.clock.monotonic()
-                await stream.write(self.form.bookmark(revision))
+            for start in range(0, len(events), EVENTS_PER_WRITE):
+                await stream.write(self.encoder.encode_events(events[start : start + EVENTS_PER_WRITE]))
+            if self.bookmarks and self.clock.monotonic() - last_bookmark_time >= BOOKMARK_SECONDS:
+                last_bookmark_time = self.clock.monotonic()
+                await stream.write(self.encoder.encode_bookmark(revision))
         if self.bookmarks and self.seconds > LAST_BOOKMARK_SECONDS:
-            await stream.write(self.form.bookmark(revision))
+            await stream.write(self.encoder.encode_bookmark(revision))

@@ -26,9 +26,9 @@ SUBRESOURCES = {
 """The Node subresources to authorize, by the first segment of the path. Permission for one of them is enough."""
 
 
-async def refusal(client: Client, node: str, request: web.BaseRequest) -> web.Response | None:
+async def check_kubelet_access(client: Client, node: str, request: web.BaseRequest) -> web.Response | None:
     """The error response if the request is not allowed, else None. ``client`` is the kubelet's API client."""
-    user = await _user(client, request)
+    user = await _authenticate_user(client, request)
     if user is None:
         return web.Response(status=401, text="Unauthorized")
     verb = VERBS.get(request.method, "")
@@ -36,26 +36,26 @@ async def refusal(client: Client, node: str, request: web.BaseRequest) -> web.Re
     for subresource in subresources:
         if await _is_allowed(client, user, verb, node, subresource):
             return None
-    asked = f"user={user['username']}, verb={verb}, resource=nodes, subresource(s)=[{' '.join(subresources)}]"
-    return web.Response(status=403, text=f"Forbidden ({asked})\n")
+    description = f"user={user['username']}, verb={verb}, resource=nodes, subresource(s)=[{' '.join(subresources)}]"
+    return web.Response(status=403, text=f"Forbidden ({description})\n")
 
 
-async def _user(client: Client, request: web.BaseRequest) -> Object | None:
+async def _authenticate_user(client: Client, request: web.BaseRequest) -> Object | None:
     """The verified user of a request; None if it has no valid credentials."""
     certificate = request.transport.get_extra_info("peercert") if request.transport else None
-    who = certificate_identity(certificate) if certificate else None
-    if who is not None:
-        return {"username": who.user, "groups": list(who.groups)}
+    identity = certificate_identity(certificate) if certificate else None
+    if identity is not None:
+        return {"username": identity.user, "groups": list(identity.groups)}
     scheme, _, token = request.headers.get("Authorization", "").partition(" ")
     if scheme.lower() != "bearer" or not token.strip():
         return None
     status = (await client.create(TOKENREVIEWS, {"spec": {"token": token.strip()}}))["status"]
-    found: Object | None = status["user"] if status.get("authenticated") else None
-    return found
+    user: Object | None = status["user"] if status.get("authenticated") else None
+    return user
 
 
 async def _is_allowed(client: Client, user: Object, verb: str, node: str, subresource: str) -> bool:
-    asked = {"verb": verb, "version": "v1", "resource": "nodes", "subresource": subresource, "name": node}
-    spec = {"resourceAttributes": asked, "user": user["username"], "groups": user.get("groups") or []}
+    attributes = {"verb": verb, "version": "v1", "resource": "nodes", "subresource": subresource, "name": node}
+    spec = {"resourceAttributes": attributes, "user": user["username"], "groups": user.get("groups") or []}
     spec |= {name: user[name] for name in ("uid", "extra") if user.get(name)}
     return bool((await client.create(ACCESSREVIEWS, {"spec": spec}))["status"]["allowed"])

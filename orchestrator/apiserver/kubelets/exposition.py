@@ -16,7 +16,7 @@ INODES = "container_fs_inodes_total"
 Row = tuple[Sequence[str], float]
 
 
-class Family(NamedTuple):
+class MetricFamily(NamedTuple):
     """The samples of one metric. ``taken_at`` None: now."""
 
     name: str
@@ -38,17 +38,17 @@ class HistogramFamily(NamedTuple):
     """For each series: the label values, the number of observations in each bucket, and the sum of the observations."""
 
 
-def expose(families: Iterable[Family | HistogramFamily]) -> bytes:
+def encode_metrics(families: Iterable[MetricFamily | HistogramFamily]) -> bytes:
     """Encode the metrics. A name that ends with ``_total`` denotes a counter. Families without samples are left out."""
     from prometheus_client import generate_latest  # deferred: the import takes 25 ms
 
-    return generate_latest(_Collected(families))
+    return generate_latest(_FamilyCollector(families))
 
 
-class _Collected:
+class _FamilyCollector:
     """A minimal stand-in for a ``prometheus_client`` registry: it has only ``collect``."""
 
-    def __init__(self, families: Iterable[Family | HistogramFamily]) -> None:
+    def __init__(self, families: Iterable[MetricFamily | HistogramFamily]) -> None:
         self._families = families
 
     def collect(self) -> Iterator[Metric]:
@@ -60,7 +60,7 @@ class _Collected:
                 yield metric
 
 
-def _build_counter_or_gauge(family: Family) -> Metric:
+def _build_counter_or_gauge(family: MetricFamily) -> Metric:
     from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 
     is_counter = family.name.endswith("_total") and family.name != INODES

@@ -10,9 +10,9 @@ from aiohttp import web
 
 from actors import Actor, Ref, Refused
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.streaming.sink import Session, refusal
-from orchestrator.client.node import Finished
-from orchestrator.client.node_images import Images, ListImages, LoadImages, RemoveImage
+from orchestrator.apiserver.streaming.sink import KubeletSession, translate_kubelet_error
+from orchestrator.client.node import SessionFinished
+from orchestrator.client.node_images import ListImages, LoadImages, NodeImageList, RemoveImage
 from orchestrator.client.node_requests import NodeRequest
 
 PATH = "podium/v1/images"
@@ -22,48 +22,48 @@ REQUEST_SECONDS = 60.0
 async def serve_images(actor: Actor, request: web.BaseRequest, kubelet: Ref[NodeRequest]) -> web.Response:
     """GET lists the node's images, POST loads the archive in the body, DELETE removes the image given as ``name``."""
     try:
-        return await _served(actor, request, kubelet)
+        return await _dispatch_image_request(actor, request, kubelet)
     except Refused as refused:
-        error = refusal(refused)
+        error = translate_kubelet_error(refused)
     except errors.StatusError as refused:
         error = refused
     return web.Response(status=error.code, body=orjson.dumps(error.status), content_type="application/json")
 
 
-async def _served(actor: Actor, request: web.BaseRequest, kubelet: Ref[NodeRequest]) -> web.Response:
+async def _dispatch_image_request(actor: Actor, request: web.BaseRequest, kubelet: Ref[NodeRequest]) -> web.Response:
     match request.method:
         case "GET":
-            found: Images = await kubelet.ask(ListImages(), REQUEST_SECONDS)
-            return _json(msgspec.json.encode(found))
+            images: NodeImageList = await kubelet.ask(ListImages(), REQUEST_SECONDS)
+            return _build_json_response(msgspec.json.encode(images))
         case "POST":
-            return _json(await _load(actor, request, kubelet))
+            return _build_json_response(await _load_image_archive(actor, request, kubelet))
         case "DELETE":
             await kubelet.ask(RemoveImage(request.query.get("name", "")), REQUEST_SECONDS)
-            return _json(b"{}")
+            return _build_json_response(b"{}")
     raise errors.status(405, "MethodNotAllowed", "Method Not Allowed")
 
 
-def _json(body: bytes) -> web.Response:
+def _build_json_response(body: bytes) -> web.Response:
     return web.Response(body=body, content_type="application/json")
 
 
-async def _load(actor: Actor, request: web.BaseRequest, kubelet: Ref[NodeRequest]) -> bytes:
+async def _load_image_archive(actor: Actor, request: web.BaseRequest, kubelet: Ref[NodeRequest]) -> bytes:
     """The names of the loaded images, as JSON. Raises BadRequest if the runtime does not take the archive."""
-    async with Session(actor) as session:
+    async with KubeletSession(actor) as session:
         await session.open(kubelet, LoadImages(session.sink))
 
-        async def send() -> None:
+        async def send_archive() -> None:
             async for data in request.content.iter_any():
                 await session.write(data)
             await session.end_input()
 
-        sending, said = asyncio.create_task(send(), name="image archive"), b""
+        sending, output = asyncio.create_task(send_archive(), name="image archive"), b""
         try:
-            while not isinstance(frame := await session.next(), Finished):
-                said += frame.data
+            while not isinstance(frame := await session.next_frame(), SessionFinished):
+                output += frame.data
         finally:
             sending.cancel()
             await asyncio.gather(sending, return_exceptions=True)
         if frame.error:
             raise errors.bad_request(frame.error)
-        return said
+        return output

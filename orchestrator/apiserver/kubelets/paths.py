@@ -15,19 +15,19 @@ from actors import Actor, ActorError, Ref, Refused
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
-from orchestrator.apiserver.door_messages import Backend, Located
+from orchestrator.apiserver.door_messages import Backend, PodLocation
 from orchestrator.apiserver.http.plain import METRICS_TEXT, process_metrics
 from orchestrator.apiserver.kubelets import images
 from orchestrator.apiserver.kubelets.container_metrics import container_metrics
 from orchestrator.apiserver.kubelets.pod_metrics import kubelet_metrics, resource_metrics
 from orchestrator.apiserver.kubelets.sessions import serve_session
-from orchestrator.apiserver.kubelets.summary import summary
+from orchestrator.apiserver.kubelets.summary import build_summary
 from orchestrator.apiserver.rbac import SUPERUSERS
 from orchestrator.apiserver.streaming.logs import stream_log
-from orchestrator.apiserver.streaming.ports import stream_ports
-from orchestrator.apiserver.streaming.remote import stream_remote
-from orchestrator.apiserver.streaming.sink import refusal
-from orchestrator.client.node_frames import SESSION, USAGE
+from orchestrator.apiserver.streaming.ports import stream_port_forward
+from orchestrator.apiserver.streaming.remote import stream_remote_command
+from orchestrator.apiserver.streaming.sink import translate_kubelet_error
+from orchestrator.client.node_frames import SESSION_PATH, USAGE_PATH
 from orchestrator.client.node_usage import NodeStats, NodeUsage
 from orchestrator.client.protocol import ApiRequest, Identity, Options, Request, Response, Target, Verb
 
@@ -43,39 +43,39 @@ async def serve_kubelet(
     actor: Actor, api: Ref[ApiRequest], request: web.BaseRequest, backend: Backend, path: str
 ) -> web.StreamResponse:
     """Answer an authorized request for ``path`` of the node's kubelet."""
-    kubelet = Kubelet(actor, api, request, backend)
+    kubelet = KubeletRequestContext(actor, api, request, backend)
     try:
-        return await _served(kubelet, path.strip("/").split("/"))
+        return await _dispatch_kubelet_path(kubelet, path.strip("/").split("/"))
     except errors.StatusError as refused:
-        return _text(refused.code, refused.message)
+        return _build_text_response(refused.code, refused.message)
     except Refused as refused:
-        return _text(refusal(refused).code, refused.message)
+        return _build_text_response(translate_kubelet_error(refused).code, refused.message)
     except ActorError as failure:
-        return _text(503, f"the kubelet does not answer: {failure}")
+        return _build_text_response(503, f"the kubelet does not answer: {failure}")
 
 
-async def _served(kubelet: Kubelet, parts: list[str]) -> web.StreamResponse:
+async def _dispatch_kubelet_path(kubelet: KubeletRequestContext, parts: list[str]) -> web.StreamResponse:
     match parts:
         case ["exec" | "attach" as kind, namespace, pod, *uid, container] if len(uid) < 2:
-            located = await kubelet.locate(namespace, pod, container, *uid)
-            return await stream_remote(kubelet.actor, kubelet.request, located, kind, FLAGS)
+            located = await kubelet.locate_container(namespace, pod, container, *uid)
+            return await stream_remote_command(kubelet.actor, kubelet.request, located, kind, FLAGS)
         case ["portForward", namespace, pod, *uid] if len(uid) < 2:
-            located = await kubelet.locate(namespace, pod, "", *uid)
-            return await stream_ports(kubelet.actor, kubelet.request, located, PORTS)
+            located = await kubelet.locate_container(namespace, pod, "", *uid)
+            return await stream_port_forward(kubelet.actor, kubelet.request, located, PORTS)
     if "/".join(parts) == images.PATH:
         return await images.serve_images(kubelet.actor, kubelet.request, kubelet.ref)
-    if "/".join(parts) == SESSION:
+    if "/".join(parts) == SESSION_PATH:
         return await serve_session(kubelet.actor, kubelet.request, kubelet.ref)
     if parts[0] in READ_ONLY and kubelet.request.method not in ("GET", "HEAD"):
-        return _text(405, "Method Not Allowed", {"Allow": "GET"})
+        return _build_text_response(405, "Method Not Allowed", {"Allow": "GET"})
     if parts[0] == "containerLogs" and len(parts) == 4:
-        return await stream_log(kubelet.actor, kubelet.request, await kubelet.locate(*parts[1:]))
+        return await stream_log(kubelet.actor, kubelet.request, await kubelet.locate_container(*parts[1:]))
     make = DOCUMENTS.get("/".join(parts))
-    return await make(kubelet) if make is not None else _text(404, "404 page not found")
+    return await make(kubelet) if make is not None else _build_text_response(404, "404 page not found")
 
 
-class Kubelet:
-    """What the documents of one request are made from: the API's pods, and the figures of the node itself."""
+class KubeletRequestContext:
+    """The sources of the documents for one request: the pods in the API, and the statistics of the node itself."""
 
     def __init__(self, actor: Actor, api: Ref[ApiRequest], request: web.BaseRequest, backend: Backend) -> None:
         self.actor = actor
@@ -86,123 +86,133 @@ class Kubelet:
         self.ref = backend.kubelet
 
     async def is_ready(self) -> bool:
-        found = await self._ask(Request(Verb.GET, Target("", "v1", "nodes", "", self.node)))
-        conditions = found.object.decode_status().get("conditions") or () if found.object is not None else ()
-        return any(one["type"] == "Ready" and one["status"] == "True" for one in conditions)
+        response = await self._call_api_server(Request(Verb.GET, Target("", "v1", "nodes", "", self.node)))
+        conditions = response.object.decode_status().get("conditions") or () if response.object is not None else ()
+        return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)
 
-    async def pods(self) -> list[Object]:
-        reply = await self._ask(Request(Verb.LIST, Target("", "v1", "pods"), options=self._own()))
+    async def list_pods(self) -> list[Object]:
+        reply = await self._call_api_server(
+            Request(Verb.LIST, Target("", "v1", "pods"), options=self._build_node_selector())
+        )
         if reply.items is None:
             raise errors.service_unavailable(f"the pods of node {quote(self.node)} cannot be read")
         return [item.decode() for item in reply.items]
 
-    async def usage(self, *, traffic: bool = False, volumes: bool = False) -> NodeUsage:
-        found: NodeUsage = await self.ref.ask(
+    async def read_usage(self, *, traffic: bool = False, volumes: bool = False) -> NodeUsage:
+        node_usage: NodeUsage = await self.ref.ask(
             NodeStats(machine=True, traffic=traffic, volumes=volumes), REQUEST_SECONDS
         )
-        return found
+        return node_usage
 
-    async def rates(self) -> dict[tuple[str, str], Object]:
+    async def read_pod_metrics(self) -> dict[tuple[str, str], Object]:
         """The measured pods by namespace and name. Empty if nothing measures the cluster."""
         target = Target("metrics.k8s.io", "v1beta1", "pods")
-        found = await self._ask(Request(Verb.LIST, target, options=self._own()))
-        pods = [item.decode() for item in found.items or ()]
-        return {(one["metadata"]["namespace"], one["metadata"]["name"]): one for one in pods}
+        response = await self._call_api_server(Request(Verb.LIST, target, options=self._build_node_selector()))
+        pods = [item.decode() for item in response.items or ()]
+        return {(pod["metadata"]["namespace"], pod["metadata"]["name"]): pod for pod in pods}
 
-    async def locate(self, namespace: str, name: str, container: str, uid: str = "") -> Located:
+    async def locate_container(self, namespace: str, name: str, container: str, uid: str = "") -> PodLocation:
         """The container on this node. Raises NotFound."""
-        reply = await self._ask(Request(Verb.GET, Target("", "v1", "pods", namespace, name)))
+        reply = await self._call_api_server(Request(Verb.GET, Target("", "v1", "pods", namespace, name)))
         pod = reply.object.decode() if reply.object is not None else {}
         if not pod or pod["spec"].get("nodeName") != self.node or uid not in ("", pod["metadata"]["uid"]):
             raise errors.status(404, "NotFound", f"pod {quote(name)} does not exist")
         kinds = ("initContainers", "containers", "ephemeralContainers")
-        if container and container not in [one["name"] for kind in kinds for one in pod["spec"].get(kind) or ()]:
+        if container and container not in [entry["name"] for kind in kinds for entry in pod["spec"].get(kind) or ()]:
             raise errors.status(404, "NotFound", f"container {quote(container)} not found in pod {quote(name)}")
-        return Located(self.ref, pod["metadata"]["uid"], container)
+        return PodLocation(self.ref, pod["metadata"]["uid"], container)
 
-    def _own(self) -> Options:
+    def _build_node_selector(self) -> Options:
         return Options(field_selector=f"spec.nodeName={self.node}")
 
-    async def _ask(self, request: Request) -> Response:
+    async def _call_api_server(self, request: Request) -> Response:
         response: Response = await self._api.ask(ApiRequest(API_SERVER, request), REQUEST_SECONDS)
         return response
 
 
-async def _health(kubelet: Kubelet) -> web.Response:
-    """``ok`` while the kubelet reports that its node is ready."""
+async def _serve_health(kubelet: KubeletRequestContext) -> web.Response:
+    """Respond with ``ok`` while the kubelet reports that its node is ready."""
     if await kubelet.is_ready():
         return web.Response(text="ok")
-    return _text(500, "healthz check failed: the node is not ready")
+    return _build_text_response(500, "healthz check failed: the node is not ready")
 
 
-async def _pods(kubelet: Kubelet) -> web.Response:
-    return _document({"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": await kubelet.pods()})
+async def _serve_pods(kubelet: KubeletRequestContext) -> web.Response:
+    return _build_json_response(
+        {"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": await kubelet.list_pods()}
+    )
 
 
-async def _running_pods(kubelet: Kubelet) -> web.Response:
+async def _serve_running_pods(kubelet: KubeletRequestContext) -> web.Response:
     """The pods with running containers. The list is from the container runtime, not from the API server."""
     pods = [
         {
             "metadata": {"name": pod.name, "namespace": pod.namespace, "uid": pod.uid},
-            "spec": {"containers": [{"name": one.name} for one in pod.containers]},
+            "spec": {"containers": [{"name": container.name} for container in pod.containers]},
             "status": {},
         }
-        for pod in (await kubelet.usage()).pods
+        for pod in (await kubelet.read_usage()).pods
     ]
-    return _document({"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": pods})
+    return _build_json_response({"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": pods})
 
 
-async def _summary(kubelet: Kubelet) -> web.Response:
-    return _document(
-        summary(await kubelet.usage(traffic=True, volumes=True), await kubelet.pods(), await kubelet.rates())
+async def _serve_summary(kubelet: KubeletRequestContext) -> web.Response:
+    return _build_json_response(
+        build_summary(
+            await kubelet.read_usage(traffic=True, volumes=True),
+            await kubelet.list_pods(),
+            await kubelet.read_pod_metrics(),
+        )
     )
 
 
-async def _own_metrics(kubelet: Kubelet) -> web.Response:
-    return _metrics(process_metrics() + kubelet_metrics(await kubelet.usage(volumes=True), await kubelet.pods()))
+async def _serve_kubelet_metrics(kubelet: KubeletRequestContext) -> web.Response:
+    return _build_metrics_response(
+        process_metrics() + kubelet_metrics(await kubelet.read_usage(volumes=True), await kubelet.list_pods())
+    )
 
 
-async def _resource_metrics(kubelet: Kubelet) -> web.Response:
-    return _metrics(resource_metrics(await kubelet.usage()))
+async def _serve_resource_metrics(kubelet: KubeletRequestContext) -> web.Response:
+    return _build_metrics_response(resource_metrics(await kubelet.read_usage()))
 
 
-async def _container_metrics(kubelet: Kubelet) -> web.Response:
-    return _metrics(container_metrics(await kubelet.usage(traffic=True), await kubelet.pods()))
+async def _serve_container_metrics(kubelet: KubeletRequestContext) -> web.Response:
+    return _build_metrics_response(container_metrics(await kubelet.read_usage(traffic=True), await kubelet.list_pods()))
 
 
-async def _probe_metrics(kubelet: Kubelet) -> web.Response:
-    return _metrics(b"")
+async def _serve_probe_metrics(kubelet: KubeletRequestContext) -> web.Response:
+    return _build_metrics_response(b"")
 
 
-async def _usage(kubelet: Kubelet) -> web.Response:
+async def _serve_raw_usage(kubelet: KubeletRequestContext) -> web.Response:
     """The raw usage statistics, from which the API server builds all documents about the node."""
     query = kubelet.request.query
-    asked = NodeStats(machine="machine" in query, traffic="traffic" in query, volumes="volumes" in query)
-    found = await kubelet.ref.ask(asked, REQUEST_SECONDS)
-    return web.Response(body=msgspec.json.encode(found), content_type="application/json")
+    stats_request = NodeStats(machine="machine" in query, traffic="traffic" in query, volumes="volumes" in query)
+    usage = await kubelet.ref.ask(stats_request, REQUEST_SECONDS)
+    return web.Response(body=msgspec.json.encode(usage), content_type="application/json")
 
 
-DOCUMENTS: Mapping[str, Callable[[Kubelet], Awaitable[web.Response]]] = {
-    "healthz": _health,
-    "pods": _pods,
-    "runningpods": _running_pods,
-    "stats/summary": _summary,
-    "metrics": _own_metrics,
-    "metrics/resource": _resource_metrics,
-    "metrics/cadvisor": _container_metrics,
-    "metrics/probes": _probe_metrics,
-    USAGE: _usage,
+DOCUMENTS: Mapping[str, Callable[[KubeletRequestContext], Awaitable[web.Response]]] = {
+    "healthz": _serve_health,
+    "pods": _serve_pods,
+    "runningpods": _serve_running_pods,
+    "stats/summary": _serve_summary,
+    "metrics": _serve_kubelet_metrics,
+    "metrics/resource": _serve_resource_metrics,
+    "metrics/cadvisor": _serve_container_metrics,
+    "metrics/probes": _serve_probe_metrics,
+    USAGE_PATH: _serve_raw_usage,
 }
-READ_ONLY = frozenset(("containerLogs", *(path.partition("/")[0] for path in DOCUMENTS if path != USAGE)))
+READ_ONLY = frozenset(("containerLogs", *(path.partition("/")[0] for path in DOCUMENTS if path != USAGE_PATH)))
 
 
-def _metrics(body: bytes) -> web.Response:
+def _build_metrics_response(body: bytes) -> web.Response:
     return web.Response(body=body, headers={"Content-Type": METRICS_TEXT})
 
 
-def _document(body: Object) -> web.Response:
+def _build_json_response(body: Object) -> web.Response:
     return web.Response(body=orjson.dumps(body), content_type="application/json")
 
 
-def _text(code: int, message: str, headers: Mapping[str, str] | None = None) -> web.Response:
+def _build_text_response(code: int, message: str, headers: Mapping[str, str] | None = None) -> web.Response:
     return web.Response(status=code, text=message + "\n", headers=headers)

@@ -6,8 +6,8 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.kubelets.exposition import NANO, Family, expose
-from orchestrator.client.node_usage import Disk, NodeUsage
+from orchestrator.apiserver.kubelets.exposition import NANO, MetricFamily, encode_metrics
+from orchestrator.client.node_usage import FilesystemStats, NodeUsage
 
 CONTAINER = ("container", "pod", "namespace")
 POD = ("pod", "namespace")
@@ -15,7 +15,7 @@ STATES = {"running": "running", "terminated": "exited", "waiting": "created"}
 CPU = "Cumulative CPU time in core-seconds"
 MEMORY = "Current working set in bytes"
 ENDED = "Number of containers that have ended since the kubelet started"
-ERROR = "1 if the figures could not be read"
+ERROR = "1 if the metrics could not be read"
 
 
 def kubelet_metrics(usage: NodeUsage, pods: Iterable[Object]) -> bytes:
@@ -24,22 +24,29 @@ def kubelet_metrics(usage: NodeUsage, pods: Iterable[Object]) -> bytes:
     for pod in pods:
         status = pod.get("status") or {}
         running += status.get("phase") == "Running"
-        for one in status.get("containerStatuses") or ():
-            states.update(STATES[state] for state in one.get("state") or ())
-    ended = [((one.kind, str(one.exit_code), one.reason), float(count)) for one, count in usage.terminations]
+        for container in status.get("containerStatuses") or ():
+            states.update(STATES[state] for state in container.get("state") or ())
+    ended = [
+        ((container.kind, str(container.exit_code), container.reason), float(count))
+        for container, count in usage.terminations
+    ]
     counted = [((state,), float(count)) for state, count in sorted(states.items())]
-    return expose(
+    return encode_metrics(
         (
-            Family("kubelet_node_name", "The node's name. The count is always 1.", ("node",), [((usage.node,), 1.0)]),
-            Family("kubelet_running_pods", "Number of pods that are running.", (), [((), float(running))]),
-            Family("kubelet_running_containers", "Number of containers by state.", ("container_state",), counted),
-            Family("kubelet_terminated_containers_total", ENDED, ("container_type", "exit_code", "reason"), ended),
-            *_volumes(usage),
+            MetricFamily(
+                "kubelet_node_name", "The node's name. The count is always 1.", ("node",), [((usage.node,), 1.0)]
+            ),
+            MetricFamily("kubelet_running_pods", "Number of pods that are running.", (), [((), float(running))]),
+            MetricFamily("kubelet_running_containers", "Number of containers by state.", ("container_state",), counted),
+            MetricFamily(
+                "kubelet_terminated_containers_total", ENDED, ("container_type", "exit_code", "reason"), ended
+            ),
+            *_build_volume_metrics(usage),
         )
     )
 
 
-SPACE: tuple[tuple[str, str, Callable[[Disk], int]], ...] = (
+SPACE: tuple[tuple[str, str, Callable[[FilesystemStats], int]], ...] = (
     ("capacity_bytes", "Capacity in bytes of the volume", lambda disk: disk.capacity_bytes),
     ("available_bytes", "Number of available bytes in the volume", lambda disk: disk.available_bytes),
     ("used_bytes", "Number of used bytes in the volume", lambda disk: disk.used_bytes),
@@ -49,35 +56,44 @@ SPACE: tuple[tuple[str, str, Callable[[Disk], int]], ...] = (
 )
 
 
-def _volumes(usage: NodeUsage) -> Iterator[Family]:
+def _build_volume_metrics(usage: NodeUsage) -> Iterator[MetricFamily]:
     """The usage metrics of volumes, by claim. Pods that share a claim share its samples."""
-    disks = {(one.namespace, one.claim): one.disk for one in usage.volumes}
+    disks = {(volume.namespace, volume.claim): volume.disk for volume in usage.volumes}
     for name, text, value in SPACE:
         rows = [(labels, float(value(disk))) for labels, disk in disks.items()]
-        yield Family(f"kubelet_volume_stats_{name}", text, ("namespace", "persistentvolumeclaim"), rows)
+        yield MetricFamily(f"kubelet_volume_stats_{name}", text, ("namespace", "persistentvolumeclaim"), rows)
 
 
 def resource_metrics(usage: NodeUsage) -> bytes:
     """What metrics-server reads."""
-    whole = usage.machine or usage
-    each = [((one.name, pod.name, pod.namespace), one) for pod in usage.pods for one in pod.containers]
-    began = [(at, one.started_at) for at, one in each]
-    cpu = [(at, one.cpu_nanoseconds / NANO) for at, one in each]
-    memory = [(at, float(one.memory_bytes)) for at, one in each]
+    node_usage = usage.machine or usage
+    containers = [
+        ((container.name, pod.name, pod.namespace), container) for pod in usage.pods for container in pod.containers
+    ]
+    began = [(labels, container.started_at) for labels, container in containers]
+    cpu = [(labels, container.cpu_nanoseconds / NANO) for labels, container in containers]
+    memory = [(labels, float(container.memory_bytes)) for labels, container in containers]
     pods = [((pod.name, pod.namespace), pod.containers) for pod in usage.pods]
-    pod_cpu = [(at, sum(one.cpu_nanoseconds for one in held) / NANO) for at, held in pods]
-    pod_memory = [(at, float(sum(one.memory_bytes for one in held))) for at, held in pods]
-    moment = usage.taken_at
-    return expose(
+    pod_cpu = [
+        (labels, sum(container.cpu_nanoseconds for container in pod_containers) / NANO)
+        for labels, pod_containers in pods
+    ]
+    pod_memory = [
+        (labels, float(sum(container.memory_bytes for container in pod_containers))) for labels, pod_containers in pods
+    ]
+    timestamp = usage.taken_at
+    return encode_metrics(
         (
-            Family("node_cpu_usage_seconds_total", CPU, (), [((), whole.cpu_nanoseconds / NANO)], moment),
-            Family("node_memory_working_set_bytes", MEMORY, (), [((), float(whole.memory_bytes))], moment),
-            Family("container_start_time_seconds", "Start in Unix seconds", CONTAINER, began),
-            Family("container_cpu_usage_seconds_total", CPU, CONTAINER, cpu, moment),
-            Family("container_memory_working_set_bytes", MEMORY, CONTAINER, memory, moment),
-            Family("pod_cpu_usage_seconds_total", CPU, POD, pod_cpu, moment),
-            Family("pod_memory_working_set_bytes", MEMORY, POD, pod_memory, moment),
-            Family("scrape_error", ERROR, (), [((), 0.0)]),
-            Family("resource_scrape_error", ERROR, (), [((), 0.0)]),
+            MetricFamily("node_cpu_usage_seconds_total", CPU, (), [((), node_usage.cpu_nanoseconds / NANO)], timestamp),
+            MetricFamily(
+                "node_memory_working_set_bytes", MEMORY, (), [((), float(node_usage.memory_bytes))], timestamp
+            ),
+            MetricFamily("container_start_time_seconds", "Start in Unix seconds", CONTAINER, began),
+            MetricFamily("container_cpu_usage_seconds_total", CPU, CONTAINER, cpu, timestamp),
+            MetricFamily("container_memory_working_set_bytes", MEMORY, CONTAINER, memory, timestamp),
+            MetricFamily("pod_cpu_usage_seconds_total", CPU, POD, pod_cpu, timestamp),
+            MetricFamily("pod_memory_working_set_bytes", MEMORY, POD, pod_memory, timestamp),
+            MetricFamily("scrape_error", ERROR, (), [((), 0.0)]),
+            MetricFamily("resource_scrape_error", ERROR, (), [((), 0.0)]),
         )
     )

@@ -16,13 +16,13 @@ from aiohttp import web
 from actors import Actor, Exit, Ref, Tell
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.door_messages import Backend
-from orchestrator.apiserver.http.closing import Server, abort_silent, stop_accepting
-from orchestrator.apiserver.kubelets.access import refusal
+from orchestrator.apiserver.http.closing import StoppableWebServer, abort_idle_connections, stop_accepting
+from orchestrator.apiserver.kubelets.access import check_kubelet_access
 from orchestrator.apiserver.kubelets.paths import serve_kubelet
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.protocol import ApiRequest
-from orchestrator.forwarding.http import ignoring_departures
+from orchestrator.forwarding.http import ignore_disconnects
 
 STOP_SECONDS = 1.0
 """How long open requests may still run when the actor stops."""
@@ -30,7 +30,7 @@ MAX_LINE_BYTES = 1024 * 1024
 """The maximum length of a request line, as at the API server: the command of an exec is in its query."""
 
 
-class _Called(Tell, wire_name="orchestrator.apiserver.kubelets.port._Called"):
+class _FirstConnection(Tell, wire_name="orchestrator.apiserver.kubelets.port._Called"):
     """A message that says that the first client has connected to the listening socket."""
 
 
@@ -57,19 +57,19 @@ class KubeletPort(Actor):
 
     async def start(self) -> None:
         reference = self.context.ref
-        asyncio.get_running_loop().add_reader(self._listener, lambda: self._wake(reference))
+        asyncio.get_running_loop().add_reader(self._listener, lambda: self._on_first_connection(reference))
 
-    def _wake(self, reference: Ref[_Called]) -> None:
+    def _on_first_connection(self, reference: Ref[_FirstConnection]) -> None:
         asyncio.get_running_loop().remove_reader(self._listener)
-        reference.tell_nowait(_Called())
+        reference.tell_nowait(_FirstConnection())
 
-    async def receive(self, message: _Called) -> Any:
-        await self._open()
+    async def receive(self, message: _FirstConnection) -> Any:
+        await self._start_http_server()
 
-    async def _open(self) -> None:
+    async def _start_http_server(self) -> None:
         tls = await self.context.blocking(self._make_tls)
-        server = Server(
-            ignoring_departures(self._handle),
+        server = StoppableWebServer(
+            ignore_disconnects(self._handle_request),
             access_log=None,
             handler_cancellation=True,
             max_line_size=MAX_LINE_BYTES,
@@ -83,14 +83,14 @@ class KubeletPort(Actor):
         if self._runner is not None:
             transports = stop_accepting(self._runner.server)
             await self._runner.cleanup()
-            abort_silent(transports)
+            abort_idle_connections(transports)
 
-    async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
+    async def _handle_request(self, request: web.BaseRequest) -> web.StreamResponse:
         try:
-            refused = await refusal(self._client, self._backend.node, request)
+            error_response = await check_kubelet_access(self._client, self._backend.node, request)
         except (StatusError, TransportError) as failure:
             self.context.log.warning("a client of the kubelet could not be reviewed", reason=str(failure))
             return web.Response(status=500, text="Authorization error\n")
-        if refused is not None:
-            return refused
+        if error_response is not None:
+            return error_response
         return await serve_kubelet(self, self._api, request, self._backend, request.path)

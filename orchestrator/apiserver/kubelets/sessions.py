@@ -9,18 +9,18 @@ from aiohttp import WSMsgType, web
 
 from actors import Actor, Ref
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.streaming.sink import Session
-from orchestrator.client.node import MAX_FRAME_BYTES, Finished
+from orchestrator.apiserver.streaming.sink import KubeletSession
+from orchestrator.client.node import MAX_FRAME_BYTES, SessionFinished
 from orchestrator.client.node_frames import (
     Begin,
     Begun,
     Declined,
     NoMoreInput,
     Sized,
-    ended,
-    frame_of,
-    opening,
-    text_of,
+    build_ended_frame,
+    build_open_message,
+    decode_frame,
+    encode_frame,
 )
 from orchestrator.client.node_requests import NodeRequest
 
@@ -38,26 +38,26 @@ async def serve_session(actor: Actor, request: web.BaseRequest, kubelet: Ref[Nod
     if not socket.can_prepare(request):
         raise errors.bad_request("expected a WebSocket")
     await socket.prepare(request)
-    async with Session(actor) as session:
+    async with KubeletSession(actor) as session:
         try:
-            begin = frame_of(await socket.receive_str(timeout=BEGIN_SECONDS))
+            begin = decode_frame(await socket.receive_str(timeout=BEGIN_SECONDS))
             if not isinstance(begin, Begin):
                 raise ValueError(f"expected Begin, found {type(begin).__name__}")
-            await session.open(kubelet, opening(begin, session.sink))
+            await session.open(kubelet, build_open_message(begin, session.sink))
         except errors.StatusError as refused:
-            await socket.send_str(text_of(Declined(CODES.get(refused.code, "failed"), refused.message)))
-        except (ValueError, TypeError, TimeoutError, msgspec.DecodeError) as wrong:
-            await socket.send_str(text_of(Declined("invalid", str(wrong) or type(wrong).__name__)))
+            await socket.send_str(encode_frame(Declined(CODES.get(refused.code, "failed"), refused.message)))
+        except (ValueError, TypeError, TimeoutError, msgspec.DecodeError) as error:
+            await socket.send_str(encode_frame(Declined("invalid", str(error) or type(error).__name__)))
         else:
-            await socket.send_str(text_of(Begun()))
-            await _relay(socket, session)
+            await socket.send_str(encode_frame(Begun()))
+            await _relay_session(socket, session)
         await socket.close()
     return socket
 
 
-async def _relay(socket: web.WebSocketResponse, session: Session) -> None:
-    reader = asyncio.create_task(_read(socket, session), name="session input")
-    writer = asyncio.create_task(_write(socket, session), name="session output")
+async def _relay_session(socket: web.WebSocketResponse, session: KubeletSession) -> None:
+    reader = asyncio.create_task(_forward_input(socket, session), name="session input")
+    writer = asyncio.create_task(_forward_output(socket, session), name="session output")
     try:
         await asyncio.wait((reader, writer), return_when=asyncio.FIRST_COMPLETED)
     finally:
@@ -66,19 +66,19 @@ async def _relay(socket: web.WebSocketResponse, session: Session) -> None:
         await asyncio.gather(reader, writer, return_exceptions=True)
 
 
-async def _read(socket: web.WebSocketResponse, session: Session) -> None:
+async def _forward_input(socket: web.WebSocketResponse, session: KubeletSession) -> None:
     async for message in socket:
         if message.type is WSMsgType.BINARY:
             await session.write(message.data[1:])
             continue
-        match frame_of(message.data):
+        match decode_frame(message.data):
             case NoMoreInput():
                 await session.end_input()
             case Sized(columns=columns, rows=rows):
                 await session.resize(columns, rows)
 
 
-async def _write(socket: web.WebSocketResponse, session: Session) -> None:
-    while not isinstance(frame := await session.next(), Finished):
+async def _forward_output(socket: web.WebSocketResponse, session: KubeletSession) -> None:
+    while not isinstance(frame := await session.next_frame(), SessionFinished):
         await socket.send_bytes(bytes((frame.channel,)) + frame.data)
-    await socket.send_str(text_of(ended(frame)))
+    await socket.send_str(encode_frame(build_ended_frame(frame)))

@@ -7,95 +7,111 @@ from collections.abc import Iterable, Mapping, Sequence
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apimachinery.timestamps import rfc3339
-from orchestrator.client.node_usage import ContainerUsage, Disk, NodeUsage, PodUsage, Traffic, VolumeUsage
+from orchestrator.client.node_usage import (
+    ContainerUsage,
+    FilesystemStats,
+    InterfaceStats,
+    NodeUsage,
+    PodUsage,
+    VolumeUsage,
+)
 
 
-def summary(usage: NodeUsage, pods: Iterable[Object], rates: Mapping[tuple[str, str], Object]) -> Object:
+def build_summary(usage: NodeUsage, pods: Iterable[Object], rates: Mapping[tuple[str, str], Object]) -> Object:
     """Build a node's ``Summary``. ``rates`` has each pod's metrics from ``metrics.k8s.io``, by namespace and name."""
-    held = {pod.uid: pod for pod in usage.pods}
-    moment = rfc3339(usage.taken_at)
-    listed = []
+    usage_by_uid = {pod.uid: pod for pod in usage.pods}
+    timestamp = rfc3339(usage.taken_at)
+    all_pod_stats = []
     for pod in pods:
         metadata = pod["metadata"]
         rate = rates.get((metadata["namespace"], metadata["name"]))
-        made = _pod(pod, held.get(metadata["uid"]), rate, moment)
-        volumes = [one for one in usage.volumes if one.pod_uid == metadata["uid"]]
-        listed.append(made | ({"volume": [_volume(one, moment) for one in volumes]} if volumes else {}))
-    return {"node": _node(usage, listed, moment), "pods": listed}
+        pod_stats = _build_pod_stats(pod, usage_by_uid.get(metadata["uid"]), rate, timestamp)
+        volumes = [volume for volume in usage.volumes if volume.pod_uid == metadata["uid"]]
+        all_pod_stats.append(
+            pod_stats | ({"volume": [_build_volume_stats(volume, timestamp) for volume in volumes]} if volumes else {})
+        )
+    return {"node": _build_node_stats(usage, all_pod_stats, timestamp), "pods": all_pod_stats}
 
 
-def _node(usage: NodeUsage, pods: Iterable[Object], moment: str) -> Object:
+def _build_node_stats(usage: NodeUsage, pods: Iterable[Object], timestamp: str) -> Object:
     machine = usage.machine
     cpu, memory = usage.cpu_nanoseconds, usage.memory_bytes
-    made: Object = {"nodeName": usage.node}
+    stats: Object = {"nodeName": usage.node}
     if machine is not None:
         cpu, memory = machine.cpu_nanoseconds, machine.memory_bytes
-        made["startTime"] = rfc3339(machine.started_at)
+        stats["startTime"] = rfc3339(machine.started_at)
         if machine.disk is not None:
-            made["fs"] = _disk(machine.disk, moment)
-            made["runtime"] = {"imageFs": made["fs"], "containerFs": made["fs"]}
+            stats["fs"] = _build_filesystem_stats(machine.disk, timestamp)
+            stats["runtime"] = {"imageFs": stats["fs"], "containerFs": stats["fs"]}
     rates = [pod["cpu"]["usageNanoCores"] for pod in pods if "usageNanoCores" in pod.get("cpu", ())]
-    made |= _stats(moment, cpu, memory, sum(rates) if rates or not usage.pods else None)
+    stats |= _build_cpu_memory_stats(timestamp, cpu, memory, sum(rates) if rates or not usage.pods else None)
     if machine is not None:
-        made["memory"] |= {
+        stats["memory"] |= {
             "availableBytes": max(machine.memory_capacity_bytes - memory, 0),
             "usageBytes": memory + machine.inactive_file_bytes,
             "rssBytes": machine.rss_bytes,
         }
-    return made
+    return stats
 
 
-def _pod(pod: Object, usage: PodUsage | None, rate: Object | None, moment: str) -> Object:
+def _build_pod_stats(pod: Object, usage: PodUsage | None, rate: Object | None, timestamp: str) -> Object:
     metadata = pod["metadata"]
-    made: Object = {
+    stats: Object = {
         "podRef": {name: metadata[name] for name in ("name", "namespace", "uid")},
         "startTime": (pod.get("status") or {}).get("startTime"),
         "containers": [],
     }
     if usage is None:
-        return made
-    cores = {one["name"]: Quantity.parse(one["usage"]["cpu"]).nanos for one in (rate or {}).get("containers") or ()}
-    made["containers"] = [_container(one, cores.get(one.name), moment) for one in usage.containers]
+        return stats
+    cores = {
+        container["name"]: Quantity.parse(container["usage"]["cpu"]).nanos
+        for container in (rate or {}).get("containers") or ()
+    }
+    stats["containers"] = [
+        _build_container_stats(container, cores.get(container.name), timestamp) for container in usage.containers
+    ]
     if usage.traffic:
-        made["network"] = _network(usage.traffic, moment)
-    cpu, memory = (sum(getattr(one, name) for one in usage.containers) for name in ("cpu_nanoseconds", "memory_bytes"))
-    made |= _stats(moment, cpu, memory, sum(cores.values()) if cores else None)
+        stats["network"] = _build_network_stats(usage.traffic, timestamp)
+    cpu, memory = (
+        sum(getattr(container, name) for container in usage.containers) for name in ("cpu_nanoseconds", "memory_bytes")
+    )
+    stats |= _build_cpu_memory_stats(timestamp, cpu, memory, sum(cores.values()) if cores else None)
     for name in ("usageBytes", "rssBytes"):
-        made["memory"][name] = sum(one["memory"][name] for one in made["containers"])
-    return made
+        stats["memory"][name] = sum(container["memory"][name] for container in stats["containers"])
+    return stats
 
 
-def _volume(usage: VolumeUsage, moment: str) -> Object:
+def _build_volume_stats(usage: VolumeUsage, timestamp: str) -> Object:
     reference = {"name": usage.claim, "namespace": usage.namespace}
-    return {"name": usage.name, "pvcRef": reference, **_disk(usage.disk, moment)}
+    return {"name": usage.name, "pvcRef": reference, **_build_filesystem_stats(usage.disk, timestamp)}
 
 
-def _container(usage: ContainerUsage, cores: int | None, moment: str) -> Object:
-    made = {
+def _build_container_stats(usage: ContainerUsage, cores: int | None, timestamp: str) -> Object:
+    stats = {
         "name": usage.name,
         "startTime": rfc3339(usage.started_at),
-        **_stats(moment, usage.cpu_nanoseconds, usage.memory_bytes, cores),
+        **_build_cpu_memory_stats(timestamp, usage.cpu_nanoseconds, usage.memory_bytes, cores),
     }
     if usage.details is not None:
-        made["memory"] |= {"usageBytes": usage.details.memory_usage_bytes, "rssBytes": usage.details.rss_bytes}
-    return made
+        stats["memory"] |= {"usageBytes": usage.details.memory_usage_bytes, "rssBytes": usage.details.rss_bytes}
+    return stats
 
 
-def _stats(moment: str, cpu: int, memory: int, cores: int | None) -> Object:
-    """``cores``: the current rate in nanocores, if it is known.
+def _build_cpu_memory_stats(timestamp: str, cpu: int, memory: int, cores: int | None) -> Object:
+    """The CPU and memory statistics. ``cores`` is the current rate in nanocores, if it is known.
 
-    Clients expect all three figures of memory, so the working set stands for those that a runtime does not tell.
+    Clients expect all three memory values, so the working set stands for those that a runtime does not report.
     """
     rate = {} if cores is None else {"usageNanoCores": cores}
     return {
-        "cpu": {"time": moment, **rate, "usageCoreNanoSeconds": cpu},
-        "memory": {"time": moment, "workingSetBytes": memory, "usageBytes": memory, "rssBytes": memory},
+        "cpu": {"time": timestamp, **rate, "usageCoreNanoSeconds": cpu},
+        "memory": {"time": timestamp, "workingSetBytes": memory, "usageBytes": memory, "rssBytes": memory},
     }
 
 
-def _disk(disk: Disk, moment: str) -> Object:
+def _build_filesystem_stats(disk: FilesystemStats, timestamp: str) -> Object:
     return {
-        "time": moment,
+        "time": timestamp,
         "availableBytes": disk.available_bytes,
         "capacityBytes": disk.capacity_bytes,
         "usedBytes": disk.used_bytes,
@@ -105,16 +121,16 @@ def _disk(disk: Disk, moment: str) -> Object:
     }
 
 
-def _network(traffic: Sequence[Traffic], moment: str) -> Object:
+def _build_network_stats(traffic: Sequence[InterfaceStats], timestamp: str) -> Object:
     """The network statistics of a pod. Its first interface is reported as the default one."""
-    found = [
+    interfaces = [
         {
-            "name": one.interface,
-            "rxBytes": one.received_bytes,
-            "rxErrors": one.received_errors,
-            "txBytes": one.sent_bytes,
-            "txErrors": one.sent_errors,
+            "name": counters.interface,
+            "rxBytes": counters.received_bytes,
+            "rxErrors": counters.received_errors,
+            "txBytes": counters.sent_bytes,
+            "txErrors": counters.sent_errors,
         }
-        for one in traffic
+        for counters in traffic
     ]
-    return {"time": moment, **found[0], "interfaces": found}
+    return {"time": timestamp, **interfaces[0], "interfaces": interfaces}

@@ -1,4 +1,4 @@
-"""Keeps ``Relations`` current by watches of the store.
+"""Keeps ``NodeRelations`` current by watches of the store.
 
 Nothing is watched before a kubelet connects over HTTPS: a cluster whose nodes are all Podium's own needs no index.
 """
@@ -10,10 +10,10 @@ from collections.abc import Sequence
 
 from actors import Ref
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.nodes.relations import FOLLOWED, PODS, Relations
-from orchestrator.apiserver.nodes.rules import decide
-from orchestrator.apiserver.rbac import Attributes
-from orchestrator.apiserver.storage import Storage
+from orchestrator.apiserver.nodes.relations import FOLLOWED, PODS, NodeRelations
+from orchestrator.apiserver.nodes.rules import authorize_node_request
+from orchestrator.apiserver.rbac import RequestAttributes
+from orchestrator.apiserver.storage import StoreClient
 from orchestrator.store.protocol import Changes, Watch, WatchFrame
 
 BATCH = 128
@@ -22,17 +22,20 @@ TAG = "nodes:"
 """The tag of each of these watches is this string followed by the watched key prefix."""
 
 
-class Feed:
-    """``subscriber`` is the server's actor, which passes the frames on to ``apply`` and ``follow``."""
+class NodeRelationsWatcher:
+    """Updates the node authorizer's index from the store.
 
-    def __init__(self, storage: Storage, subscriber: Ref[WatchFrame]) -> None:
-        self.relations = Relations()
+    ``subscriber`` is the server's actor, which passes the frames on to ``apply`` and ``list_and_watch``.
+    """
+
+    def __init__(self, storage: StoreClient, subscriber: Ref[WatchFrame]) -> None:
+        self.relations = NodeRelations()
         self._storage = storage
         self._subscriber = subscriber
         self._started = asyncio.Lock()
         self._ready = False
 
-    async def prepare(self, node: str, asked: Sequence[Attributes]) -> None:
+    async def prepare(self, node: str, requests: Sequence[RequestAttributes]) -> None:
         """Bring the index up to date for these requests of ``node``.
 
         The index lags behind the store, so the node's current pods are read before a request is refused.
@@ -41,17 +44,21 @@ class Feed:
             async with self._started:
                 if not self._ready:
                     for prefix in FOLLOWED:
-                        await self.follow(prefix)
+                        await self.list_and_watch(prefix)
                     self._ready = True
-        refused = [one for one in asked if decide(self.relations, node, one)]
+        refused = [attributes for attributes in requests if authorize_node_request(self.relations, node, attributes)]
         if refused:
-            await self._refresh(node, refused)
+            await self._refresh_node_objects(node, refused)
 
-    async def _refresh(self, node: str, refused: Sequence[Attributes]) -> None:
+    async def _refresh_node_objects(self, node: str, refused: Sequence[RequestAttributes]) -> None:
         pods = await self._storage.range(PODS, fields={"spec.nodeName": node})
-        keys = [object_key(one.group, one.resource, one.namespace, one.name) for one in refused if one.name]
-        named = await self._storage.get([key for key in keys if key.startswith(FOLLOWED)])
-        for value in (*pods.values, *named.values):
+        keys = [
+            object_key(attributes.group, attributes.resource, attributes.namespace, attributes.name)
+            for attributes in refused
+            if attributes.name
+        ]
+        named_objects = await self._storage.get([key for key in keys if key.startswith(FOLLOWED)])
+        for value in (*pods.values, *named_objects.values):
             if value is not None:
                 self.relations.put(value)
 
@@ -62,12 +69,12 @@ class Feed:
             else:
                 self.relations.put(event.value)
 
-    async def follow(self, prefix: str) -> None:
+    async def list_and_watch(self, prefix: str) -> None:
         """List the objects with ``prefix`` and watch them from there."""
         reply = await self._storage.range(prefix)
         for position, value in enumerate(reply.values):
             if position % BATCH == BATCH - 1:
                 await asyncio.sleep(0)
             self.relations.put(value)
-        self.relations.keep_only(prefix, [value.key for value in reply.values], reply.revision)
+        self.relations.drop_unlisted(prefix, [value.key for value in reply.values], reply.revision)
         await self._storage.watch(Watch(self._subscriber, prefix, revision=reply.revision, tag=TAG + prefix))

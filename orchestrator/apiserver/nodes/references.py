@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from orchestrator.apimachinery.encoded import Object
 
-Named = tuple[str, str]
+ObjectReference = tuple[str, str]
 """A resource and the name of an object in the pod's namespace."""
 
 SECRET_REF = ("cephfs", "cinder", "flexVolume", "iscsi", "rbd", "scaleIO", "storageos")
@@ -21,7 +21,7 @@ WITHOUT_API = (
 """Volume types that refer to no API object, except through a ``secretRef``."""
 
 
-def pod_references(name: str, spec: Object, status: Object) -> Iterator[Named]:
+def pod_references(name: str, spec: Object, status: Object) -> Iterator[ObjectReference]:
     """Every object that the kubelet needs for the pod."""
     if account := spec.get("serviceAccountName"):
         yield "serviceaccounts", account
@@ -29,25 +29,25 @@ def pod_references(name: str, spec: Object, status: Object) -> Iterator[Named]:
         yield "secrets", secret.get("name", "")
     for kind in ("initContainers", "containers", "ephemeralContainers"):
         for container in spec.get(kind) or ():
-            yield from _environment(container)
+            yield from _iter_env_references(container)
     for volume in spec.get("volumes") or ():
-        yield from _volume(name, volume)
-    yield from _claims(spec, status)
+        yield from _iter_volume_references(name, volume)
+    yield from _iter_claim_references(spec, status)
 
 
-def _environment(container: Object) -> Iterator[Named]:
+def _iter_env_references(container: Object) -> Iterator[ObjectReference]:
     for source in container.get("envFrom") or ():
         for key, resource in (("secretRef", "secrets"), ("configMapRef", "configmaps")):
             if key in source:
                 yield resource, (source[key] or {}).get("name", "")
     for variable in container.get("env") or ():
-        chosen = variable.get("valueFrom") or {}
+        value_source = variable.get("valueFrom") or {}
         for key, resource in (("secretKeyRef", "secrets"), ("configMapKeyRef", "configmaps")):
-            if key in chosen:
-                yield resource, (chosen[key] or {}).get("name", "")
+            if key in value_source:
+                yield resource, (value_source[key] or {}).get("name", "")
 
 
-def _volume(pod: str, volume: Object) -> Iterator[Named]:
+def _iter_volume_references(pod: str, volume: Object) -> Iterator[ObjectReference]:
     if source := volume.get("secret"):
         yield "secrets", source.get("secretName", "")
     if source := volume.get("configMap"):
@@ -68,12 +68,12 @@ def _volume(pod: str, volume: Object) -> Iterator[Named]:
         yield "configmaps", (part.get("configMap") or {}).get("name", "")
 
 
-def _claims(spec: Object, status: Object) -> Iterator[Named]:
+def _iter_claim_references(spec: Object, status: Object) -> Iterator[ObjectReference]:
     """The ResourceClaims of the pod: named in its spec, or created for it and named in its status."""
     for claim in spec.get("resourceClaims") or ():
         yield "resourceclaims", claim.get("resourceClaimName") or ""
-    for made in status.get("resourceClaimStatuses") or ():
-        yield "resourceclaims", made.get("resourceClaimName") or ""
+    for claim_status in status.get("resourceClaimStatuses") or ():
+        yield "resourceclaims", claim_status.get("resourceClaimName") or ""
     yield "resourceclaims", (status.get("extendedResourceClaimStatus") or {}).get("resourceClaimName") or ""
 
 
@@ -92,7 +92,7 @@ def volume_secrets(spec: Object) -> Iterator[tuple[str, str]]:
             yield secret.get("namespace", ""), secret.get("name", "")
 
 
-def first_reference(pod: Object) -> str:
+def find_api_reference(pod: Object) -> str:
     """Names the first API resource that the pod refers to; "" if there is none. A mirror pod must have no such
     reference, because its node would get access to the object."""
     spec = pod.get("spec") or {}
@@ -101,11 +101,13 @@ def first_reference(pod: Object) -> str:
             return resource
     if spec.get("resourceClaims"):
         return "resourceclaims"
-    return next((found for volume in spec.get("volumes") or () if (found := _api_volume(volume))), "")
+    return next(
+        (description for volume in spec.get("volumes") or () if (description := _describe_api_volume(volume))), ""
+    )
 
 
-def _api_volume(volume: Object) -> str:
-    for kind in _types(volume):
+def _describe_api_volume(volume: Object) -> str:
+    for kind in _list_volume_types(volume):
         if kind in WITHOUT_API:
             continue
         if kind != "projected":
@@ -117,7 +119,7 @@ def _api_volume(volume: Object) -> str:
     return ""
 
 
-def _types(volume: Object) -> Iterable[str]:
+def _list_volume_types(volume: Object) -> Iterable[str]:
     return [key for key, value in volume.items() if key != "name" and value is not None]
 
 

@@ -14,7 +14,7 @@ from orchestrator.apimachinery.meta import MIRROR
 from orchestrator.apiserver.keys import object_key, resource_prefix, split_key
 from orchestrator.apiserver.nodes.references import pod_references, volume_secrets
 from orchestrator.apiserver.signing import BACKDATE_SECONDS
-from orchestrator.client.joining import JOINED, removed_at
+from orchestrator.client.joining import JOINED_NODES_CONFIGMAP, parse_removal_time
 from orchestrator.store.protocol import Value
 
 PODS = resource_prefix("", "pods")
@@ -25,29 +25,29 @@ OF_NODES = {
     resource_prefix("certificates.k8s.io", "podcertificaterequests"): "nodeName",
 }
 """Kinds whose spec names their node, with the field."""
-REMOVALS = object_key("", "configmaps", "kube-system", JOINED)
+REMOVALS = object_key("", "configmaps", "kube-system", JOINED_NODES_CONFIGMAP)
 FOLLOWED = (PODS, VOLUMES, *OF_NODES, REMOVALS)
 """The prefixes of all keys from which the index is made."""
 
-Place = tuple[str, str, str]
+ObjectId = tuple[str, str, str]
 """Resource, namespace and name of an object."""
 
 
-class Relations:
+class NodeRelations:
     """The index of which nodes need which objects. An object that is not in it belongs to no node."""
 
     def __init__(self) -> None:
         self._seen: dict[str, tuple[int, int]] = {}
         """For each key the revision that the index reflects, and a hash of the spec."""
-        self._nodes: dict[Place, dict[str, int]] = {}
+        self._nodes: dict[ObjectId, dict[str, int]] = {}
         """For each object: the nodes that need it, each with the number of its pods that refer to the object."""
-        self._pods: dict[str, tuple[str, tuple[Place, ...]]] = {}
+        self._pods: dict[str, tuple[str, tuple[ObjectId, ...]]] = {}
         """The node of each pod, and what the pod refers to."""
-        self._claims: dict[str, Place] = {}
+        self._claims: dict[str, ObjectId] = {}
         """The claim of each bound persistent volume."""
-        self._secrets: dict[str, tuple[Place, ...]] = {}
+        self._secrets: dict[str, tuple[ObjectId, ...]] = {}
         """The Secrets of each bound persistent volume."""
-        self._volumes: dict[Place, set[str]] = {}
+        self._volumes: dict[ObjectId, set[str]] = {}
         """The volumes that refer to a Secret."""
         self._owners: dict[str, str] = {}
         """The node of each object whose spec names it, by key."""
@@ -58,15 +58,17 @@ class Relations:
         """Whether the node was deleted after it got its certificate, which is valid from ``since``."""
         return since + BACKDATE_SECONDS < self._removed.get(node, 0.0)
 
-    def serves(self, node: str, place: Place) -> bool:
-        """Whether ``node`` needs the object at ``place``."""
-        resource, _, name = place
+    def is_needed_by(self, node: str, object_id: ObjectId) -> bool:
+        """Whether ``node`` needs the object at ``object_id``."""
+        resource, _, name = object_id
         if resource == "persistentvolumes":
             claim = self._claims.get(name)
             return claim is not None and node in self._nodes.get(claim, ())
-        if node in self._nodes.get(place, ()):
+        if node in self._nodes.get(object_id, ()):
             return True
-        return any(self.serves(node, ("persistentvolumes", "", volume)) for volume in self._volumes.get(place, ()))
+        return any(
+            self.is_needed_by(node, ("persistentvolumes", "", volume)) for volume in self._volumes.get(object_id, ())
+        )
 
     def has_pod(self, node: str, key: str) -> bool:
         """Whether the pod with this key is bound to ``node``."""
@@ -82,25 +84,25 @@ class Relations:
         if revision >= value.mod_revision:
             return
         _, status, rest = value.parts
-        found = hash((rest, status if b"resourceClaim" in rest or b"ResourceClaim" in status else b""))
-        self._seen[value.key] = value.mod_revision, found
-        if digest != found:
-            self._forget(value.key)
-            self._index(value)
+        new_digest = hash((rest, status if b"resourceClaim" in rest or b"ResourceClaim" in status else b""))
+        self._seen[value.key] = value.mod_revision, new_digest
+        if digest != new_digest:
+            self._unindex_object(value.key)
+            self._index_object(value)
 
     def drop(self, key: str, revision: int) -> None:
         """Forget a deleted object, unless a newer one of the same name is known."""
         if self._seen.get(key, (0, 0))[0] < revision:
             self._seen.pop(key, None)
-            self._forget(key)
+            self._unindex_object(key)
 
-    def keep_only(self, prefix: str, keys: Iterable[str], revision: int) -> None:
+    def drop_unlisted(self, prefix: str, keys: Iterable[str], revision: int) -> None:
         """After a list at ``revision``: forget the objects that it lacks."""
-        left = set(keys)
-        for key in [key for key in self._seen if key.startswith(prefix) and key not in left]:
+        listed_keys = set(keys)
+        for key in [key for key in self._seen if key.startswith(prefix) and key not in listed_keys]:
             self.drop(key, revision + 1)
 
-    def _index(self, value: Value) -> None:
+    def _index_object(self, value: Value) -> None:
         key = value.key
         if key.startswith(PODS):
             if value.fields.get("spec.nodeName"):
@@ -108,7 +110,7 @@ class Relations:
             return
         if key == REMOVALS:
             data = decode_part(value.parts[2]).get("data") or {}
-            self._removed = {node: removed_at(text) for node, text in data.items()}
+            self._removed = {node: parse_removal_time(text) for node, text in data.items()}
             return
         spec = decode_part(value.parts[2]).get("spec") or {}
         if key.startswith(VOLUMES):
@@ -121,11 +123,11 @@ class Relations:
         metadata, status, rest = value.parts
         spec = decode_part(rest)["spec"]
         node = spec["nodeName"]
-        places: tuple[Place, ...] = ()
+        places: tuple[ObjectId, ...] = ()
         # A node creates its own mirror pods, so their references must not grant it access.
         if MIRROR not in (decode_part(metadata).get("annotations") or {}):
-            named = pod_references(name, spec, decode_part(status))
-            places = tuple({(resource, namespace, other) for resource, other in named if other})
+            references = pod_references(name, spec, decode_part(status))
+            places = tuple({(resource, namespace, other) for resource, other in references if other})
         self._pods[key] = node, places
         for place in places:
             nodes = self._nodes.setdefault(place, {})
@@ -141,7 +143,7 @@ class Relations:
         for place in secrets:
             self._volumes.setdefault(place, set()).add(name)
 
-    def _forget(self, key: str) -> None:
+    def _unindex_object(self, key: str) -> None:
         if key.startswith(PODS):
             node, places = self._pods.pop(key, ("", ()))
             for place in places:

@@ -10,9 +10,9 @@ from typing import Any, assert_never
 
 from actors import Actor, Down, Exit, Ref
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.reads.selection import Selection
-from orchestrator.apiserver.storage import Storage, encoded_of
-from orchestrator.apiserver.versions import Form, read_as
+from orchestrator.apiserver.reads.selection import RequestSelectors
+from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.versions import VersionConversion, convert_stored_object
 from orchestrator.store.protocol import (
     Changes,
     Event,
@@ -29,11 +29,17 @@ from orchestrator.store.protocol import (
 class FilteredWatch(Actor):
     """Forwards the events that match the selection. Stops with its subscriber or with the store's watch."""
 
-    def __init__(self, subscriber: Ref[WatchFrame], selection: Selection, storage: Storage, form: Form | None) -> None:
+    def __init__(
+        self,
+        subscriber: Ref[WatchFrame],
+        selection: RequestSelectors,
+        storage: StoreClient,
+        conversion: VersionConversion | None,
+    ) -> None:
         self._subscriber = subscriber
         self._selection = selection
         self._storage = storage
-        self._form = form
+        self._conversion = conversion
         self._watch = 0
 
     async def start(self) -> None:
@@ -44,7 +50,7 @@ class FilteredWatch(Actor):
             case Changes():
                 self._watch = message.watch
                 try:
-                    await self._pass(message)
+                    await self._forward_matching_events(message)
                 except errors.StatusError as error:  # the conversion webhook failed
                     ended = WatchEnded(message.watch, message.tag, Refusal.STOPPED, error.message)
                     await self._subscriber.tell(ended)
@@ -63,46 +69,50 @@ class FilteredWatch(Actor):
         if self._watch:
             await self._storage.tell(Unwatch(self._watch))
 
-    async def _pass(self, frame: Changes) -> None:
-        given = await self._converted(frame.events) if self._storage.converts else frame.events
-        events = [kept for event in given if (kept := select(self._selection, event)) is not None]
-        if self._form is not None:
-            events = [in_served_form(self._form, event) for event in events]
+    async def _forward_matching_events(self, frame: Changes) -> None:
+        all_events = await self._convert_events(frame.events) if self._storage.converts else frame.events
+        events = [selected for event in all_events if (selected := filter_event(self._selection, event)) is not None]
+        if self._conversion is not None:
+            events = [convert_event(self._conversion, event) for event in events]
         if events or not frame.events:
             await self._subscriber.tell(Changes.of(frame.watch, frame.tag, frame.revision, events))
         else:
             await self._storage.tell(WatchCredit(frame.watch, 1))
 
-    async def _converted(self, events: Sequence[Event]) -> list[Event]:
+    async def _convert_events(self, events: Sequence[Event]) -> list[Event]:
         """The events as the conversion webhook of the kind shows them. What is deleted is shown as it was before."""
         deleted = [event.deleted and event.previous is not None for event in events]
-        last = [event.previous if gone else event.value for event, gone in zip(events, deleted, strict=True)]
-        before = [] if self._selection.everything else [event.previous for event in events]
+        last = [
+            event.previous if is_deleted else event.value for event, is_deleted in zip(events, deleted, strict=True)
+        ]
+        before = [] if self._selection.matches_everything else [event.previous for event in events]
         wanted = [value for value in (*last, *before) if value is not None]
-        found = iter(await self._storage.converted(wanted))
-        values = [next(found) for _ in events]
-        previous = [None if value is None else next(found) for value in before] or [event.previous for event in events]
+        converted = iter(await self._storage.convert_values(wanted))
+        values = [next(converted) for _ in events]
+        previous = [None if value is None else next(converted) for value in before] or [
+            event.previous for event in events
+        ]
         return [
-            Event(event.deleted, event.created, _at(value, event.value), old)
+            Event(event.deleted, event.created, _combine_content_and_revision(value, event.value), old)
             for event, value, old in zip(events, values, previous, strict=True)
         ]
 
 
-def _at(value: Value, place: Value) -> Value:
-    """A copy of the stored value ``place`` (key and revisions) with the content of ``value``."""
-    return Value(place.key, value.parts, place.mod_revision, place.create_revision, place.version)
+def _combine_content_and_revision(value: Value, stored: Value) -> Value:
+    """A copy of the stored value ``stored`` (key and revisions) with the content of ``value``."""
+    return Value(stored.key, value.parts, stored.mod_revision, stored.create_revision, stored.version)
 
 
-def select(selection: Selection, event: Event) -> Event | None:
+def filter_event(selection: RequestSelectors, event: Event) -> Event | None:
     """The event for a subscriber of the selection, or None if it does not match.
 
     An object that starts to match appears as created, one that stops to match as deleted.
     """
-    before = event.previous is not None and _matches(selection, event.previous)
-    after = not event.deleted and _matches(selection, event.value)
+    before = event.previous is not None and _matches_selection(selection, event.previous)
+    after = not event.deleted and _matches_selection(selection, event.value)
     if event.deleted:
-        known = before if event.previous is not None else _matches(selection, event.value)
-        return event if known else None
+        matched = before if event.previous is not None else _matches_selection(selection, event.value)
+        return event if matched else None
     if after:
         return Event(False, not before, event.value)
     if not before:
@@ -112,14 +122,14 @@ def select(selection: Selection, event: Event) -> Event | None:
     return Event(True, False, Value(last.key, last.parts, now.mod_revision, last.create_revision, last.version))
 
 
-def in_served_form(form: Form, event: Event) -> Event:
+def convert_event(conversion: VersionConversion, event: Event) -> Event:
     value = event.value
-    encoded = read_as(form, encoded_of(value))
+    encoded = convert_stored_object(conversion, encoded_of(value))
     served = Value(value.key, encoded.parts(), value.mod_revision, value.create_revision, value.version)
     return Event(event.deleted, event.created, served)
 
 
-def _matches(selection: Selection, value: Value) -> bool:
+def _matches_selection(selection: RequestSelectors, value: Value) -> bool:
     if selection.name and value.key.rpartition("/")[2] != selection.name:
         return False
     return selection.matches(encoded_of(value))

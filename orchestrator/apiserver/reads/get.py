@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from orchestrator.apiserver.call import Call, stored
-from orchestrator.apiserver.storage import Storage, encoded_of
+from orchestrator.apiserver.call import Call, stored_object_response
+from orchestrator.apiserver.storage import StoreClient, encoded_of
 from orchestrator.client.protocol import Response
 
 
-async def get(storage: Storage, call: Call) -> Response:
+async def get_object(storage: StoreClient, call: Call) -> Response:
     reply = await storage.get([call.key])
     value = reply.values[0]
     if value is None:
         raise call.not_found()
-    return stored(encoded_of(value))
+    return stored_object_response(encoded_of(value))

@@ -3,164 +3,168 @@
 from __future__ import annotations
 
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.encoded import Encoded
+from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.reads.paging import Page, decode_token, encode_token
-from orchestrator.apiserver.reads.selection import Selection, selection
-from orchestrator.apiserver.storage import COMPACTED_LIST, INEXACT, Storage, encoded_of
+from orchestrator.apiserver.reads.paging import PagePosition, decode_token, encode_token
+from orchestrator.apiserver.reads.selection import RequestSelectors, parse_selectors
+from orchestrator.apiserver.storage import COMPACTED_LIST, INEXACT, StoreClient, encoded_of
 from orchestrator.client.protocol import Response
-from orchestrator.store.protocol import Value, stamp_of
+from orchestrator.store.protocol import Value, fingerprint_values
 
 PAGE_OF_SELECTED = 1000
 """The number of keys per store read while a list with a limit searches for objects that match its selectors."""
 
 
-async def list_objects(storage: Storage, call: Call) -> Response:
-    check_match(call)
-    chosen = selection(call.resource, call.options)
-    if chosen.name:
-        return await list_named(storage, call, chosen)
-    page = _start(call)
+async def list_objects(storage: StoreClient, call: Call) -> Response:
+    validate_list_options(call)
+    selectors = parse_selectors(call.resource, call.options)
+    if selectors.name:
+        return await list_by_name(storage, call, selectors)
+    page = _get_start_page(call)
     try:
-        if call.options.limit and not chosen.everything:
-            return await _limited_selected(storage, call, chosen, page)
-        return await _plain(storage, call, chosen, page)
+        if call.options.limit and not selectors.matches_everything:
+            return await _list_filtered_page(storage, call, selectors, page)
+        return await _list_page(storage, call, selectors, page)
     except errors.StatusError as error:
         if error.reason != "Expired":
             raise
-        raise (_expired(call, page) if call.options.continue_token else errors.expired(COMPACTED_LIST)) from error
+        raise (
+            _build_expired_error(call, page) if call.options.continue_token else errors.expired(COMPACTED_LIST)
+        ) from error
 
 
-def check_match(call: Call) -> None:
+def validate_list_options(call: Call) -> None:
     """Check the options that exclude each other. Raises BadRequest, Invalid."""
     options = call.options
     if options.send_initial_events:
-        raise invalid_options("sendInitialEvents: Forbidden: sendInitialEvents is forbidden for list")
+        raise invalid_options_error("sendInitialEvents: Forbidden: sendInitialEvents is forbidden for list")
     text, match = options.resource_version, options.resource_version_match
     if text and not text.isdecimal():
-        raise errors.bad_request(f"invalid resource version: {unparsable(text)}")
-    problem = ""
+        raise errors.bad_request(f"invalid resource version: {format_unparsable_version(text)}")
+    message = ""
     if match and not text:
-        problem = (
+        message = (
             "resourceVersionMatch: Forbidden: resourceVersionMatch is forbidden unless resourceVersion is provided"
         )
     elif match and options.continue_token:
-        problem = "resourceVersionMatch: Forbidden: resourceVersionMatch is forbidden when continue is provided"
+        message = "resourceVersionMatch: Forbidden: resourceVersionMatch is forbidden when continue is provided"
     elif match and match not in ("Exact", "NotOlderThan"):
-        problem = (
+        message = (
             f'resourceVersionMatch: Unsupported value: {quote(match)}: supported values: "Exact", "NotOlderThan", ""'
         )
     elif match == "Exact" and text == "0":
-        problem = 'resourceVersionMatch: Forbidden: resourceVersionMatch "exact" is forbidden for resourceVersion "0"'
-    if problem:
-        raise invalid_options(problem)
+        message = 'resourceVersionMatch: Forbidden: resourceVersionMatch "exact" is forbidden for resourceVersion "0"'
+    if message:
+        raise invalid_options_error(message)
 
 
-def unparsable(text: str) -> str:
+def format_unparsable_version(text: str) -> str:
     """The error text for a resourceVersion that is not a number."""
     return f"resourceVersion: Invalid value: {quote(text)}: strconv.ParseUint: parsing {quote(text)}: invalid syntax"
 
 
-def invalid_options(problem: str) -> errors.StatusError:
-    field, _, text = problem.partition(": ")
+def invalid_options_error(message: str) -> errors.StatusError:
+    field, _, text = message.partition(": ")
     reason = "FieldValueNotSupported" if text.startswith("Unsupported") else "FieldValueForbidden"
     details = {
         "group": "meta.k8s.io",
         "kind": "ListOptions",
         "causes": [{"reason": reason, "message": text, "field": field}],
     }
-    return errors.status(422, "Invalid", f'ListOptions.meta.k8s.io "" is invalid: {problem}', details)
+    return errors.status(422, "Invalid", f'ListOptions.meta.k8s.io "" is invalid: {message}', details)
 
 
-def _start(call: Call) -> Page:
+def _get_start_page(call: Call) -> PagePosition:
     options = call.options
     if options.continue_token:
         if options.resource_version not in ("", "0"):
             raise errors.bad_request("specifying resource version is not allowed when using continue")
         page = decode_token(options.continue_token, call.prefix)
-        return Page(max(page.revision, 0), page.after)
+        return PagePosition(max(page.revision, 0), page.after)
     exact = options.resource_version_match == "Exact" or (
         options.limit and options.resource_version_match != "NotOlderThan"
     )
-    asked = int(options.resource_version or 0)
-    return Page(asked if exact else 0, "")
+    requested = int(options.resource_version or 0)
+    return PagePosition(requested if exact else 0, "")
 
 
-async def _plain(storage: Storage, call: Call, chosen: Selection, page: Page) -> Response:
+async def _list_page(storage: StoreClient, call: Call, selectors: RequestSelectors, page: PagePosition) -> Response:
     from_now = not page.revision and not page.after
     if from_now and call.options.unless is not None:
-        current = await storage.stamp(call.prefix, chosen.indexed)
+        current = await storage.read_range_stamp(call.prefix, selectors.indexed)
         if current.stamp == call.options.unless:
-            _not_older(call, current.revision)
+            _require_not_older(call, current.revision)
             return Response(200, current.revision, items=[], stamp=current.stamp)
     reply = await storage.range(
         call.prefix,
         after=page.after,
         limit=call.options.limit,
         revision=page.revision,
-        fields=chosen.indexed,
+        fields=selectors.indexed,
     )
-    _not_older(call, reply.revision)
+    _require_not_older(call, reply.revision)
     items = [encoded_of(value) for value in reply.values]
-    if not chosen.everything:
-        items = [item for item in items if chosen.matches(item)]
+    if not selectors.matches_everything:
+        items = [item for item in items if selectors.matches(item)]
     if not reply.more:
-        return Response(200, reply.revision, items=items, stamp=stamp_of(reply.values) if from_now else None)
+        return Response(200, reply.revision, items=items, stamp=fingerprint_values(reply.values) if from_now else None)
     token = encode_token(reply.revision, reply.values[-1].key, call.prefix)
-    remaining = None if chosen.indexed or not reply.count else reply.count - len(reply.values)
+    remaining = None if selectors.indexed or not reply.count else reply.count - len(reply.values)
     return Response(200, reply.revision, items=items, continue_token=token, remaining=remaining)
 
 
-def _not_older(call: Call, revision: int) -> None:
-    asked = int(call.options.resource_version or 0)
-    if asked > revision:
-        raise errors.too_large_resource_version(asked, revision)
+def _require_not_older(call: Call, revision: int) -> None:
+    requested = int(call.options.resource_version or 0)
+    if requested > revision:
+        raise errors.too_large_resource_version(requested, revision)
 
 
-async def _limited_selected(storage: Storage, call: Call, chosen: Selection, page: Page) -> Response:
+async def _list_filtered_page(
+    storage: StoreClient, call: Call, selectors: RequestSelectors, page: PagePosition
+) -> Response:
     """Read until the page is full or the list ends."""
     limit = call.options.limit
-    found: list[Value] = []
-    items: list[Encoded] = []
+    matched_values: list[Value] = []
+    items: list[EncodedObject] = []
     revision, after = page.revision, page.after
     while True:
         reply = await storage.range(
-            call.prefix, after=after, limit=PAGE_OF_SELECTED, revision=revision, fields=chosen.indexed
+            call.prefix, after=after, limit=PAGE_OF_SELECTED, revision=revision, fields=selectors.indexed
         )
-        _not_older(call, reply.revision)
+        _require_not_older(call, reply.revision)
         revision = reply.revision
         for value in reply.values:
             item = encoded_of(value)
-            if chosen.matches(item):
+            if selectors.matches(item):
                 if len(items) == limit:
-                    token = encode_token(revision, found[-1].key, call.prefix)
+                    token = encode_token(revision, matched_values[-1].key, call.prefix)
                     return Response(200, revision, items=items, continue_token=token)
                 items.append(item)
-                found.append(value)
+                matched_values.append(value)
         if not reply.more:
             return Response(200, revision, items=items)
         after = reply.values[-1].key
 
 
-async def list_named(storage: Storage, call: Call, chosen: Selection) -> Response:
+async def list_by_name(storage: StoreClient, call: Call, selectors: RequestSelectors) -> Response:
     """Serve a list that selects one name. It reads a single key, unless it covers all namespaces."""
     if call.resource.namespaced and not call.namespace:
-        reply = await storage.range(call.prefix, fields=chosen.indexed)
-        suffix = f"/{chosen.name}"
+        reply = await storage.range(call.prefix, fields=selectors.indexed)
+        suffix = f"/{selectors.name}"
         items = [encoded_of(value) for value in reply.values if value.key.endswith(suffix)]
-        return Response(200, reply.revision, items=[item for item in items if chosen.matches(item)])
-    key = object_key(call.resource.group, call.resource.plural, call.namespace, chosen.name)
-    got = await storage.get([key])
-    value = got.values[0]
+        return Response(200, reply.revision, items=[item for item in items if selectors.matches(item)])
+    key = object_key(call.resource.group, call.resource.plural, call.namespace, selectors.name)
+    get_reply = await storage.get([key])
+    value = get_reply.values[0]
     items = [] if value is None else [encoded_of(value)]
-    if value is not None and any(value.fields.get(name) != want for name, want in chosen.indexed.items()):
+    if value is not None and any(value.fields.get(name) != expected for name, expected in selectors.indexed.items()):
         items = []
-    return Response(200, got.revision, items=[item for item in items if chosen.matches(item)])
+    return Response(200, get_reply.revision, items=[item for item in items if selectors.matches(item)])
 
 
-def _expired(call: Call, page: Page) -> errors.StatusError:
+def _build_expired_error(call: Call, page: PagePosition) -> errors.StatusError:
     """The error 410 with a token that continues after the same key at the current revision."""
     error = errors.expired(INEXACT)
     token = encode_token(-1, page.after.removesuffix("\0"), call.prefix)

@@ -21,7 +21,7 @@ ALPHABET = frozenset(string.ascii_letters + string.digits + "-_")
 
 
 @dataclass(frozen=True, slots=True)
-class Page:
+class PagePosition:
     """The next page: ``after`` is the last key already returned, ``revision`` the one to read.
 
     Revision -1 means the current one, in a token that continues an expired list inconsistently.
@@ -38,12 +38,14 @@ def encode_token(revision: int, last_key: str, prefix: str) -> str:
     return base64.urlsafe_b64encode(text).rstrip(b"=").decode()
 
 
-def decode_token(token: str, prefix: str) -> Page:
+def decode_token(token: str, prefix: str) -> PagePosition:
     """Decode a continue token. Raises a BadRequest ``StatusError`` if it is invalid."""
     try:
         fields = orjson.loads(base64.urlsafe_b64decode(token + "=" * (-len(token) % 4)))
-    except (ValueError, binascii.Error) as wrong:
-        raise errors.bad_request(f"invalid continue token: continue key is not valid: {_nonsense(token)}") from wrong
+    except (ValueError, binascii.Error) as error:
+        raise errors.bad_request(
+            f"invalid continue token: continue key is not valid: {_describe_malformed_token(token)}"
+        ) from error
     if not isinstance(fields, dict) or fields.get("v") != TOKEN_VERSION:
         raise errors.bad_request(
             "invalid continue token: continue key is not valid: server does not recognize this encoded version"
@@ -60,13 +62,13 @@ def decode_token(token: str, prefix: str) -> Page:
         )
     if ".." in start.split("/"):
         raise errors.bad_request(f"invalid continue token: continue key is not valid: {start}")
-    return Page(revision, prefix + start.removesuffix("\0"))
+    return PagePosition(revision, prefix + start.removesuffix("\0"))
 
 
-def _nonsense(token: str) -> str:
+def _describe_malformed_token(token: str) -> str:
     """The message of Go's decoders for a token that is not base64 or does not contain JSON."""
-    for position, letter in enumerate(token):
-        if letter not in ALPHABET:
+    for position, character in enumerate(token):
+        if character not in ALPHABET:
             return f"illegal base64 data at input byte {position}"
     try:
         first = base64.urlsafe_b64decode(token + "=" * (-len(token) % 4))[:1]
@@ -74,6 +76,6 @@ def _nonsense(token: str) -> str:
         return f"illegal base64 data at input byte {len(token) - 1}"
     if first in (b"{", b""):
         return "unexpected end of JSON input"
-    shown = first.decode("latin-1")
-    shown = shown if shown.isprintable() else f"\\u{ord(shown):04x}"
-    return f"invalid character '{shown}' looking for beginning of value"
+    first_character = first.decode("latin-1")
+    first_character = first_character if first_character.isprintable() else f"\\u{ord(first_character):04x}"
+    return f"invalid character '{first_character}' looking for beginning of value"

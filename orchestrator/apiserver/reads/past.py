@@ -9,9 +9,9 @@ from actors import Ref, Refused
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.durations import parse_duration_with_days
 from orchestrator.apimachinery.timestamps import parse_time
-from orchestrator.apiserver.door_messages import FoundMoment
-from orchestrator.apiserver.storage import STORE_SECONDS, Storage
-from orchestrator.store.archive.protocol import NOT_KEPT, UNUSABLE, FindMoment, Moment, RecorderRequest
+from orchestrator.apiserver.door_messages import FoundRevision
+from orchestrator.apiserver.storage import STORE_SECONDS, StoreClient
+from orchestrator.store.archive.protocol import NOT_KEPT, UNUSABLE, FindHistoryPoint, HistoryPoint, RecorderRequest
 from orchestrator.store.protocol import GetReply, HistoryRead, RangeReply, StoreRequest
 
 EXPECTED = "expected a revision, a time such as 2026-12-20T14:05:00Z, or how long ago, such as 10m"
@@ -22,7 +22,7 @@ UNRECORDED = "this cluster records no history (setting history): give a revision
 R = TypeVar("R")
 
 
-class PastStorage(Storage):
+class PastStoreClient(StoreClient):
     """The store as it was at ``revision``. ``source`` is the recorder, or the store itself for its last minutes."""
 
     def __init__(self, source: Ref[HistoryRead], revision: int) -> None:
@@ -42,17 +42,19 @@ class PastStorage(Storage):
         fields: Mapping[str, str] | None = None,
         count_only: bool = False,
     ) -> RangeReply:
-        at = revision or self._revision
-        return await super().range(prefix, after=after, limit=limit, revision=at, fields=fields, count_only=count_only)
+        read_revision = revision or self._revision
+        return await super().range(
+            prefix, after=after, limit=limit, revision=read_revision, fields=fields, count_only=count_only
+        )
 
-    async def _ask(self, asked: Awaitable[R]) -> R:
-        return await super()._ask(explained(asked))
+    async def _await_reply(self, reply: Awaitable[R]) -> R:
+        return await super()._await_reply(await_recorder_reply(reply))
 
 
-async def explained(asked: Awaitable[R]) -> R:
+async def await_recorder_reply(reply: Awaitable[R]) -> R:
     """The recorder's reply. Its refusals become errors that say what is recorded."""
     try:
-        return await asked
+        return await reply
     except Refused as refused:
         if refused.code == NOT_KEPT:
             raise errors.gone(refused.message) from refused
@@ -61,28 +63,30 @@ async def explained(asked: Awaitable[R]) -> R:
         raise
 
 
-async def find_moment(recorder: Ref[RecorderRequest] | None, text: str, now: float) -> FoundMoment:
+async def find_past_revision(recorder: Ref[RecorderRequest] | None, text: str, now: float) -> FoundRevision:
     """The revision that ``text`` means: see ``EXPECTED``."""
     try:
-        asked = _parsed(text, now)
+        query = _parse_past_reference(text, now)
         if recorder is None:
-            if not asked.revision:
+            if not query.revision:
                 raise errors.bad_request(UNRECORDED)
-            return FoundMoment(asked.revision, now)
-        found: Moment = await explained(recorder.ask(asked, STORE_SECONDS))
+            return FoundRevision(query.revision, now)
+        position: HistoryPoint = await await_recorder_reply(recorder.ask(query, STORE_SECONDS))
     except errors.StatusError as error:
-        return FoundMoment(status=error.status)
-    return FoundMoment(found.revision, found.at / 1000)
+        return FoundRevision(status=error.status)
+    return FoundRevision(position.revision, position.at / 1000)
 
 
-def _parsed(text: str, now: float) -> FindMoment:
-    """Raises ``StatusError``."""
+def _parse_past_reference(text: str, now: float) -> FindHistoryPoint:
+    """Parse a revision, a time or a duration ago to a query for the recorder. Raises ``StatusError``."""
     if text.isdecimal() and len(text) <= MAX_DIGITS and int(text):
-        return FindMoment(revision=int(text))
+        return FindHistoryPoint(revision=int(text))
     try:
-        at = parse_time(text) if text[:4].isdecimal() and text[4:5] == "-" else now - parse_duration_with_days(text)
+        timestamp = (
+            parse_time(text) if text[:4].isdecimal() and text[4:5] == "-" else now - parse_duration_with_days(text)
+        )
     except ValueError:
         raise errors.bad_request(f"{EXPECTED}; found {text!r}") from None
-    if at > now:
+    if timestamp > now:
         raise errors.bad_request(f"{text} is in the future")
-    return FindMoment(at=round(at * 1000))
+    return FindHistoryPoint(at=round(timestamp * 1000))

@@ -8,15 +8,15 @@ from functools import cached_property
 import msgspec
 
 from orchestrator.api.custom.definition import CustomResource
-from orchestrator.api.schema import Resource, schema
+from orchestrator.api.schema import Resource, load_schema
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.encoded import Encoded
-from orchestrator.apimachinery.field_selectors import FieldSelector, FieldTerm, parse_fields
+from orchestrator.apimachinery.encoded import EncodedObject
+from orchestrator.apimachinery.field_selectors import FieldSelector, FieldTerm, parse_field_selector
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.selectors import (
     Selector,
     SelectorError,
-    parse_labels,
+    parse_label_selector,
 )
 from orchestrator.apiserver.objects import rules_of
 from orchestrator.client.protocol import Options
@@ -26,7 +26,7 @@ NAMESPACE = "metadata.namespace"
 PHASE = "status.phase"
 
 
-class Labelled(msgspec.Struct):
+class SelectorMetadata(msgspec.Struct):
     """The metadata fields that selectors use."""
 
     name: str = ""
@@ -34,18 +34,18 @@ class Labelled(msgspec.Struct):
     labels: dict[str, str] | None = None
 
 
-class Phased(msgspec.Struct):
+class StatusPhase(msgspec.Struct):
     """The field of a status by which most clients select pods."""
 
     phase: str | None = None
 
 
-_labelled = msgspec.msgpack.Decoder(Labelled).decode
-_phased = msgspec.msgpack.Decoder(Phased).decode
+_decode_selector_metadata = msgspec.msgpack.Decoder(SelectorMetadata).decode
+_decode_status_phase = msgspec.msgpack.Decoder(StatusPhase).decode
 
 
 @dataclass(frozen=True)
-class Selection:
+class RequestSelectors:
     """The parsed selectors of a request.
 
     ``name`` selects a single object, ``indexed`` has the terms for the store's index, and ``matches`` checks all other
@@ -59,54 +59,58 @@ class Selection:
     indexed: dict[str, str] = field(default_factory=dict)
 
     @cached_property
-    def everything(self) -> bool:
+    def matches_everything(self) -> bool:
         """Whether the store's result needs no further filtering."""
         return self.labels is None and self.fields is None
 
     @cached_property
-    def _by_phase(self) -> bool:
+    def _selects_only_phase(self) -> bool:
         """Whether the fields can be checked without decoding the object, which takes several times as long."""
         built_in = not isinstance(self.resource, CustomResource)
         return self.fields is not None and built_in and set(self.fields.fields()) == {PHASE}
 
-    def matches(self, encoded: Encoded) -> bool:
+    def matches(self, encoded: EncodedObject) -> bool:
         if self.labels is not None:
-            labels = _labelled(encoded.metadata).labels
+            labels = _decode_selector_metadata(encoded.metadata).labels
             if not self.labels.matches(labels or {}):
                 return False
         if self.fields is None:
             return True
-        if self._by_phase:
-            phase = _phased(encoded.status).phase if encoded.status else None
+        if self._selects_only_phase:
+            phase = _decode_status_phase(encoded.status).phase if encoded.status else None
             return self.fields.matches({PHASE: phase or ""})
-        return self.fields.matches(self._fields(encoded))
+        return self.fields.matches(self._read_selectable_fields(encoded))
 
-    def _fields(self, encoded: Encoded) -> dict[str, str]:
+    def _read_selectable_fields(self, encoded: EncodedObject) -> dict[str, str]:
         obj = encoded.decode()
-        if isinstance(self.resource, CustomResource) and self.resource.rewritten and self.resource.webhook is None:
+        if (
+            isinstance(self.resource, CustomResource)
+            and self.resource.needs_conversion
+            and self.resource.webhook is None
+        ):
             # Convert first: selectable fields differ between versions, and the schema may have new defaults.
             obj = self.resource.read(obj)
         metadata = obj["metadata"]
-        found = {NAME: metadata["name"], NAMESPACE: metadata.get("namespace", "")}
-        return rules_of(self.resource).fields(obj) | found
+        name_fields = {NAME: metadata["name"], NAMESPACE: metadata.get("namespace", "")}
+        return rules_of(self.resource).fields(obj) | name_fields
 
 
-def selection(resource: Resource, options: Options) -> Selection:
+def parse_selectors(resource: Resource, options: Options) -> RequestSelectors:
     """Parse the selectors of a request. Raises BadRequest for invalid selectors and unsupported fields."""
     try:
-        labels = parse_labels(options.label_selector) if options.label_selector else None
-        fields = parse_fields(options.field_selector) if options.field_selector else None
-    except SelectorError as wrong:
-        raise errors.bad_request(str(wrong)) from wrong
+        labels = parse_label_selector(options.label_selector) if options.label_selector else None
+        fields = parse_field_selector(options.field_selector) if options.field_selector else None
+    except SelectorError as error:
+        raise errors.bad_request(str(error)) from error
     if labels is not None and labels.empty:
         labels = None
-    resource, fields = in_stored_form(resource, fields)
+    resource, fields = translate_event_fields(resource, fields)
     if fields is None or fields.empty:
-        return Selection(resource, labels)
-    return _split(resource, labels, fields)
+        return RequestSelectors(resource, labels)
+    return _split_field_terms(resource, labels, fields)
 
 
-def in_stored_form(resource: Resource, fields: FieldSelector | None) -> tuple[Resource, FieldSelector | None]:
+def translate_event_fields(resource: Resource, fields: FieldSelector | None) -> tuple[Resource, FieldSelector | None]:
     """Translate field selectors on ``events.k8s.io`` to the stored form, events of the core group."""
     if (resource.group, resource.plural) != ("events.k8s.io", "events"):
         return resource, fields
@@ -115,12 +119,12 @@ def in_stored_form(resource: Resource, fields: FieldSelector | None) -> tuple[Re
     for term in fields.terms if fields else ():
         head, dot, rest = term.field.partition(".")
         terms.append(FieldTerm(names.get(head, head) + dot + rest, term.value, term.equal))
-    stored = schema().resource("", "v1", "events")
+    stored = load_schema().resource("", "v1", "events")
     assert stored is not None
     return stored, FieldSelector(terms) if terms else None
 
 
-def _split(resource: Resource, labels: Selector | None, fields: FieldSelector) -> Selection:
+def _split_field_terms(resource: Resource, labels: Selector | None, fields: FieldSelector) -> RequestSelectors:
     index = rules_of(resource).index
     name, indexed, rest = "", {}, []
     for term in fields.terms:
@@ -130,25 +134,25 @@ def _split(resource: Resource, labels: Selector | None, fields: FieldSelector) -
             indexed[term.field] = term.value
         else:
             rest.append(term)
-    return Selection(resource, labels, _checked(resource, rest), name, indexed)
+    return RequestSelectors(resource, labels, _validate_field_terms(resource, rest), name, indexed)
 
 
-def _checked(resource: Resource, terms: list[FieldTerm]) -> FieldSelector | None:
+def _validate_field_terms(resource: Resource, terms: list[FieldTerm]) -> FieldSelector | None:
     if not terms:
         return None
     if isinstance(resource, CustomResource):
-        own: frozenset[str] | None = frozenset(resource.selectable)
+        selectable: frozenset[str] | None = frozenset(resource.selectable)
     else:
-        own = SELECTABLE.get((resource.group, resource.kind))
+        selectable = SELECTABLE.get((resource.group, resource.kind))
     for term in terms:
-        if term.field in (NAME, NAMESPACE) or (own and term.field in own):
+        if term.field in (NAME, NAMESPACE) or (selectable and term.field in selectable):
             continue
         if resource.kind == "Job" and resource.group == "batch":
             raise errors.bad_request(f"field label {quote(term.field)} not supported for Job")
-        if own:
+        if selectable:
             raise errors.bad_request(f"field label not supported: {term.field}")
-        known = f'only "{NAME}", "{NAMESPACE}"'
-        raise errors.bad_request(f'"{term.field}" is not a known field selector: {known}')
+        supported = f'only "{NAME}", "{NAMESPACE}"'
+        raise errors.bad_request(f'"{term.field}" is not a known field selector: {supported}')
     return FieldSelector(terms)
 
 

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from actors import Ref
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apiserver.authorizer import Authorizer, attributes_of_target
 from orchestrator.apiserver.door_messages import PastChange, ReadTimeline, Timeline
 from orchestrator.apiserver.keys import resource_prefix, split_key
-from orchestrator.apiserver.reads.history import ask_history, origin_of
-from orchestrator.apiserver.storage import Storage
+from orchestrator.apiserver.reads.history import origin_of, query_history
+from orchestrator.apiserver.storage import StoreClient
 from orchestrator.client.protocol import Target, Verb
 from orchestrator.store.archive.protocol import RecorderRequest
-from orchestrator.store.protocol import Committed, Until
+from orchestrator.store.protocol import CommittedChange, GetChangesUntil
 
 MAX_CHANGES = 1_000
 MAX_SEARCHED = 20_000
@@ -33,42 +33,53 @@ OBJECT_PARTS = 3
 
 
 async def read_timeline(
-    storage: Storage, recorder: Ref[RecorderRequest] | None, authorizer: Authorizer, kinds: Catalog, asked: ReadTimeline
+    storage: StoreClient,
+    recorder: Ref[RecorderRequest] | None,
+    authorizer: Authorizer,
+    kinds: ResourceCatalog,
+    request: ReadTimeline,
 ) -> Timeline:
     """Read the timeline. It includes only changes of objects that the caller may read now."""
-    resources = {resource_prefix(one.group, one.plural): one for one in reversed(kinds.resources)}
+    resources = {
+        resource_prefix(resource_info.group, resource_info.plural): resource_info
+        for resource_info in reversed(kinds.resources)
+    }
     newest = (await storage.get([])).revision
-    last = min(asked.before - 1, newest) if asked.before else newest
-    found: list[PastChange] = []
+    last = min(request.before - 1, newest) if request.before else newest
+    changes: list[PastChange] = []
     searched = 0
-    while last > asked.after and (page := await ask_history(storage.store, recorder, Until(last, asked.after))):
+    while last > request.after and (
+        page := await query_history(storage.store, recorder, GetChangesUntil(last, request.after))
+    ):
         for change in page:
-            full = len(found) >= min(asked.limit, MAX_CHANGES) or searched >= MAX_SEARCHED
+            full = len(changes) >= min(request.limit, MAX_CHANGES) or searched >= MAX_SEARCHED
             if full and change.revision <= last:
-                return Timeline(found, change.revision + 1)
+                return Timeline(changes, change.revision + 1)
             last, searched = change.revision - 1, searched + 1
-            if not _is_wanted(change, asked):
+            if not _matches_timeline_request(change, request):
                 continue
             group, plural, namespace, name = split_key(change.value.key)
             resource = resources.get(resource_prefix(group, plural))
             if resource is None:  # the kind's CustomResourceDefinition was deleted
                 continue
             target = Target(group, resource.version, plural, namespace, name)
-            if await authorizer.decide(asked.identity, attributes_of_target(Verb.GET, target)) is not None:
+            if await authorizer.decide(request.identity, attributes_of_target(Verb.GET, target)) is not None:
                 by, _ = origin_of(change)
-                found.append(PastChange(change.revision, change.at / 1000, by, _verb(change), resource.kind, target))
-    return Timeline(found)
+                changes.append(
+                    PastChange(change.revision, change.at / 1000, by, _get_change_verb(change), resource.kind, target)
+                )
+    return Timeline(changes)
 
 
-def _is_wanted(change: Committed, asked: ReadTimeline) -> bool:
+def _matches_timeline_request(change: CommittedChange, request: ReadTimeline) -> bool:
     key = change.value.key
     if len(change.value.parts) != OBJECT_PARTS or key.startswith(LEFT_OUT):
         return False
-    if asked.namespace and split_key(key)[2] != asked.namespace:
+    if request.namespace and split_key(key)[2] != request.namespace:
         return False
     by, _ = origin_of(change)
-    return asked.components or not (by in SERVER or by.startswith(COMPONENTS))
+    return request.components or not (by in SERVER or by.startswith(COMPONENTS))
 
 
-def _verb(change: Committed) -> str:
+def _get_change_verb(change: CommittedChange) -> str:
     return "deleted" if change.deleted else "created" if change.value.create_revision == change.revision else "changed"

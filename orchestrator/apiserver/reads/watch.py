@@ -13,10 +13,10 @@ from orchestrator.apimachinery import errors
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.reads.filtering import FilteredWatch
-from orchestrator.apiserver.reads.list import invalid_options, list_named, unparsable
-from orchestrator.apiserver.reads.selection import Selection, selection
-from orchestrator.apiserver.storage import Storage, encoded_of
-from orchestrator.apiserver.versions import form_of
+from orchestrator.apiserver.reads.list import format_unparsable_version, invalid_options_error, list_by_name
+from orchestrator.apiserver.reads.selection import RequestSelectors, parse_selectors
+from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.versions import get_conversion
 from orchestrator.client.protocol import Response
 from orchestrator.store.protocol import Watch, WatchFrame
 
@@ -24,78 +24,84 @@ Spawn = Callable[..., Awaitable[Ref[WatchFrame]]]
 """The type of the server's ``context.spawn``, which starts a child actor."""
 
 
-async def watch(storage: Storage, spawn: Spawn, call: Call) -> Response:
+async def start_watch(storage: StoreClient, spawn: Spawn, call: Call) -> Response:
     if call.subscriber is None:
         raise errors.bad_request("a watch needs a subscriber for its events")
-    check_options(call)
-    chosen = selection(call.resource, call.options)
+    validate_watch_options(call)
+    selectors = parse_selectors(call.resource, call.options)
     if call.name:
-        chosen = Selection(chosen.resource, chosen.labels, chosen.fields, call.name, chosen.indexed)
+        selectors = RequestSelectors(
+            selectors.resource, selectors.labels, selectors.fields, call.name, selectors.indexed
+        )
     version = call.options.resource_version
     if version and not version.isdecimal():
-        raise errors.bad_request(unparsable(version))
+        raise errors.bad_request(format_unparsable_version(version))
     if call.options.send_initial_events or version in ("", "0"):
-        return await _with_state(storage, spawn, call, chosen)
-    granted = await _grant(storage, spawn, call, chosen, int(version))
+        return await _watch_with_initial_state(storage, spawn, call, selectors)
+    granted = await _start_store_watch(storage, spawn, call, selectors, int(version))
     return Response(200, granted[1], watch=granted[0])
 
 
-def check_options(call: Call) -> None:
+def validate_watch_options(call: Call) -> None:
     options = call.options
     if options.send_initial_events and options.resource_version_match != "NotOlderThan":
-        raise invalid_options(
+        raise invalid_options_error(
             "resourceVersionMatch: Forbidden: sendInitialEvents requires setting resourceVersionMatch to NotOlderThan"
         )
     if options.resource_version_match and not options.send_initial_events:
-        raise invalid_options("resourceVersionMatch: Forbidden: resourceVersionMatch is forbidden for watch")
+        raise invalid_options_error("resourceVersionMatch: Forbidden: resourceVersionMatch is forbidden for watch")
 
 
-async def _with_state(storage: Storage, spawn: Spawn, call: Call, chosen: Selection) -> Response:
+async def _watch_with_initial_state(
+    storage: StoreClient, spawn: Spawn, call: Call, selectors: RequestSelectors
+) -> Response:
     """The current objects, and a watch from their revision."""
-    if chosen.name:
-        named = await list_named(storage, call, chosen)
-        revision, items = named.revision, named.items or []
+    if selectors.name:
+        named_response = await list_by_name(storage, call, selectors)
+        revision, items = named_response.revision, named_response.items or []
     else:
-        reply = await storage.range(call.prefix, fields=chosen.indexed)
+        reply = await storage.range(call.prefix, fields=selectors.indexed)
         revision, items = reply.revision, [encoded_of(value) for value in reply.values]
-        if not chosen.everything:
-            items = [item for item in items if chosen.matches(item)]
-    asked = int(call.options.resource_version or 0)
-    if asked > revision:
-        raise errors.too_large_resource_version(asked, revision)
-    granted, _ = await _grant(storage, spawn, call, chosen, revision)
+        if not selectors.matches_everything:
+            items = [item for item in items if selectors.matches(item)]
+    requested = int(call.options.resource_version or 0)
+    if requested > revision:
+        raise errors.too_large_resource_version(requested, revision)
+    granted, _ = await _start_store_watch(storage, spawn, call, selectors, revision)
     return Response(200, revision, items=items, watch=granted)
 
 
-def _key(call: Call, chosen: Selection) -> str:
-    return object_key(call.resource.group, call.resource.plural, call.namespace, chosen.name)
+def _build_object_key(call: Call, selectors: RequestSelectors) -> str:
+    return object_key(call.resource.group, call.resource.plural, call.namespace, selectors.name)
 
 
-async def _grant(storage: Storage, spawn: Spawn, call: Call, chosen: Selection, revision: int) -> tuple[int, int]:
+async def _start_store_watch(
+    storage: StoreClient, spawn: Spawn, call: Call, selectors: RequestSelectors, revision: int
+) -> tuple[int, int]:
     """Start the watch. Returns its id and its first revision."""
     subscriber = call.subscriber
     assert subscriber is not None
-    by_name = chosen.name and (call.namespace or not call.resource.namespaced)
-    key = _key(call, chosen) if by_name else ""
+    by_name = selectors.name and (call.namespace or not call.resource.namespaced)
+    key = _build_object_key(call, selectors) if by_name else ""
     prefix = "" if by_name else call.prefix
-    form = form_of(call.resource)
-    if form is None and not storage.converts and chosen.everything and (by_name or not chosen.name):
-        asked = _watch(call, subscriber, prefix, key, revision, chosen)
-        reply = await storage.watch(asked)
+    conversion = get_conversion(call.resource)
+    if conversion is None and not storage.converts and selectors.matches_everything and (by_name or not selectors.name):
+        watch_request = _build_watch_request(call, subscriber, prefix, key, revision, selectors)
+        reply = await storage.watch(watch_request)
         return reply.watch, reply.revision
-    child = await spawn(FilteredWatch, subscriber, chosen, storage, form, restart=temporary)
-    asked = _watch(call, child, prefix, key, revision, chosen, previous=True)
-    reply = await storage.watch(asked)
+    child = await spawn(FilteredWatch, subscriber, selectors, storage, conversion, restart=temporary)
+    watch_request = _build_watch_request(call, child, prefix, key, revision, selectors, previous=True)
+    reply = await storage.watch(watch_request)
     return reply.watch, reply.revision
 
 
-def _watch(
+def _build_watch_request(
     call: Call,
     subscriber: Ref[WatchFrame],
     prefix: str,
     key: str,
     revision: int,
-    chosen: Selection,
+    selectors: RequestSelectors,
     previous: bool = False,
 ) -> Watch:
     return Watch(
@@ -103,7 +109,7 @@ def _watch(
         prefix,
         key,
         revision,
-        chosen.indexed,
+        selectors.indexed,
         previous=previous,
         progress=call.options.allow_bookmarks,
         tag=call.tag,

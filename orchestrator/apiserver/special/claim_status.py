@@ -19,10 +19,10 @@ from orchestrator.api.devices.allocation import device_id
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden
-from orchestrator.apimachinery.names import dns_label, dns_subdomain
+from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain
 from orchestrator.apiserver.authn import ACCOUNT_USER
 from orchestrator.apiserver.authorizer import Authorizer
-from orchestrator.apiserver.rbac import Attributes
+from orchestrator.apiserver.rbac import RequestAttributes
 from orchestrator.apiserver.special.devices import GROUP
 from orchestrator.apiserver.writes.write import Write
 from orchestrator.client.protocol import Identity
@@ -39,7 +39,7 @@ class Permission(NamedTuple):
     field: str
     """The field of the status that the error names."""
     text: str
-    choices: tuple[Attributes, ...]
+    choices: tuple[RequestAttributes, ...]
     """It is enough that one is allowed. The error explains the refusal of the first."""
 
 
@@ -47,80 +47,88 @@ def is_claim_status(resource: Resource, subresource: str) -> bool:
     return subresource == "status" and resource.group == GROUP and resource.kind == "ResourceClaim"
 
 
-class ClaimStatus:
+class ClaimStatusAuthorizer:
     """Authorizes the writes for which ``is_claim_status`` is true."""
 
     def __init__(self, authorizer: Authorizer) -> None:
         self._authorizer = authorizer
 
-    def waits(self, write: Write) -> bool:
-        """Whether ``fetch`` has to run before ``errors``, as it has if a webhook authorizes the caller."""
-        return self._authorizer.waits(write.call.identity) and any(_permissions(write))
+    def needs_fetch(self, write: Write) -> bool:
+        """Whether ``fetch_decisions`` has to run before ``find_missing_permissions``, as it has if a webhook authorizes
+        the caller."""
+        return self._authorizer.needs_prepare(write.call.identity) and any(_iter_required_permissions(write))
 
-    async def fetch(self, write: Write) -> None:
-        """Get the answers that ``errors`` reads."""
-        for permission in _permissions(write):
-            for asked in permission.choices:
-                if await self._authorizer.decide(write.call.identity, asked) is not None:
+    async def fetch_decisions(self, write: Write) -> None:
+        """Fetch the decisions that ``find_missing_permissions`` reads."""
+        for permission in _iter_required_permissions(write):
+            for attributes in permission.choices:
+                if await self._authorizer.decide(write.call.identity, attributes) is not None:
                     break
 
-    def errors(self, write: Write) -> list[FieldError]:
+    def find_missing_permissions(self, write: Write) -> list[FieldError]:
         """One error for each permission that the caller lacks."""
-        who, authorizer = write.call.identity, self._authorizer
+        identity, authorizer = write.call.identity, self._authorizer
         return [
-            forbidden(Path("status").child(field), f"{text}: {authorizer.denied(who, choices[0]).status['message']}")
-            for field, text, choices in _permissions(write)
-            if all(authorizer.allows(who, asked) is None for asked in choices)
+            forbidden(
+                Path("status").child(field),
+                f"{text}: {authorizer.build_forbidden_error(identity, choices[0]).status['message']}",
+            )
+            for field, text, choices in _iter_required_permissions(write)
+            if all(authorizer.allows(identity, attributes) is None for attributes in choices)
         ]
 
 
-def _permissions(write: Write) -> Iterator[Permission]:
+def _iter_required_permissions(write: Write) -> Iterator[Permission]:
     assert write.new is not None
     call, new, old = write.call, write.new.get("status") or {}, (write.old or {}).get("status") or {}
-    about = partial(Attributes, group=GROUP, version=call.resource.version, resource=call.resource.plural)
+    make_attributes = partial(
+        RequestAttributes, group=GROUP, version=call.resource.version, resource=call.resource.plural
+    )
     allocation = new.get("allocation")
     if allocation != old.get("allocation") or (new.get("reservedFor") or []) != (old.get("reservedFor") or []):
-        text = _requires("status.allocation or status.reservedFor", "binding", call.verb)
-        yield Permission("allocation", text, (about(str(call.verb), subresource="binding"),))
+        text = _format_requirement("status.allocation or status.reservedFor", "binding", call.verb)
+        yield Permission("allocation", text, (make_attributes(str(call.verb), subresource="binding"),))
     if allocation is None:
         return  # whoever may deallocate a claim also removes what the drivers reported
     prefixes = (OWN_NODE, ANY_NODE) if _is_on_node(call.identity, allocation) else (ANY_NODE,)
     verbs = [f"{prefix}:{call.verb}" for prefix in prefixes]
-    text = _requires("status.devices", "driver", f"[{' '.join(verbs)}]")
-    for driver in _changed_drivers(new, old):
-        choices = (about(verb, subresource="driver", namespace=call.namespace, name=driver) for verb in verbs)
+    text = _format_requirement("status.devices", "driver", f"[{' '.join(verbs)}]")
+    for driver in _list_changed_drivers(new, old):
+        choices = (make_attributes(verb, subresource="driver", namespace=call.namespace, name=driver) for verb in verbs)
         yield Permission("devices", text, tuple(choices))
 
 
-def _requires(fields: str, subresource: str, verb: str) -> str:
+def _format_requirement(fields: str, subresource: str, verb: str) -> str:
     return f'changing {fields} requires resource="resourceclaims/{subresource}", verb="{verb}" permission'
 
 
-def _changed_drivers(new: Object, old: Object) -> list[str]:
+def _list_changed_drivers(new: Object, old: Object) -> list[str]:
     """The drivers whose entries in ``devices`` differ between two statuses, sorted. The order of entries is ignored."""
-    now, before = _reports(new), _reports(old)
-    return sorted(driver for driver in now.keys() | before.keys() if now.get(driver) != before.get(driver))
+    after, before = _group_devices_by_driver(new), _group_devices_by_driver(old)
+    return sorted(driver for driver in after.keys() | before.keys() if after.get(driver) != before.get(driver))
 
 
-def _reports(status: Object) -> dict[str, list[Object]]:
+def _group_devices_by_driver(status: Object) -> dict[str, list[Object]]:
     by_driver: dict[str, list[Object]] = {}
-    for entry in sorted(status.get("devices") or (), key=lambda each: (device_id(each), each.get("shareID") or "")):
+    for entry in sorted(
+        status.get("devices") or (), key=lambda device: (device_id(device), device.get("shareID") or "")
+    ):
         conditions = entry.get("conditions") or []  # decoding keeps this list if it is empty, unlike the others
         by_driver.setdefault(entry.get("driver") or "", []).append(entry | {"conditions": conditions})
     return by_driver
 
 
-def _is_on_node(who: Identity, allocation: Object) -> bool:
-    """Whether ``who`` is a ServiceAccount whose token names a node, and the allocation selects that node by name and
-    by nothing else."""
-    nodes = who.extra.get(NODE_NAME) or []
-    if len(nodes) != 1 or dns_subdomain(nodes[0]) or not _is_account(who.user):
+def _is_on_node(identity: Identity, allocation: Object) -> bool:
+    """Whether ``identity`` is a ServiceAccount whose token names a node, and the allocation selects that node by name
+    and by nothing else."""
+    nodes = identity.extra.get(NODE_NAME) or []
+    if len(nodes) != 1 or check_dns_subdomain(nodes[0]) or not _is_service_account(identity.user):
         return False
     terms = (allocation.get("nodeSelector") or {}).get("nodeSelectorTerms") or []
     by_name = [{"key": "metadata.name", "operator": "In", "values": nodes}]
     return len(terms) == 1 and not terms[0].get("matchExpressions") and terms[0].get("matchFields") == by_name
 
 
-def _is_account(user: str) -> bool:
+def _is_service_account(user: str) -> bool:
     namespace, _, name = user.removeprefix(ACCOUNT_USER).partition(":")
-    return user.startswith(ACCOUNT_USER) and not dns_label(namespace) and not dns_subdomain(name)
+    return user.startswith(ACCOUNT_USER) and not check_dns_label(namespace) and not check_dns_subdomain(name)

@@ -11,7 +11,7 @@ FIELD = "ephemeralContainers"
 PATH = Path("spec").child(FIELD)
 
 
-def only_ephemeral(obj: Object, old: Object) -> None:
+def keep_only_ephemeral_changes(obj: Object, old: Object) -> None:
     """Reset the spec of ``obj`` to that of ``old``, except for the ephemeral containers."""
     sent = (obj.get("spec") or {}).get(FIELD)
     spec = {key: value for key, value in old["spec"].items() if key != FIELD}
@@ -19,19 +19,19 @@ def only_ephemeral(obj: Object, old: Object) -> None:
 
 
 def validate_ephemeral(obj: Object, old: Object) -> list[FieldError]:
-    found = validate_changed_pod(obj, old)
-    after = {one.get("name"): one for one in obj["spec"].get(FIELD) or ()}
+    field_errors = validate_changed_pod(obj, old)
+    after = {entry.get("name"): entry for entry in obj["spec"].get(FIELD) or ()}
     for container in old["spec"].get(FIELD) or ():
         name = container["name"]
         if name not in after:
-            found.append(forbidden(PATH, f'existing ephemeral containers "{name}" may not be removed\n'))
+            field_errors.append(forbidden(PATH, f'existing ephemeral containers "{name}" may not be removed\n'))
         elif after[name] != container:
-            found.append(forbidden(PATH, f'existing ephemeral containers "{name}" may not be changed\n'))
-    return found
+            field_errors.append(forbidden(PATH, f'existing ephemeral containers "{name}" may not be changed\n'))
+    return field_errors
 
 
-def check_pod(obj: Object) -> None:
-    """Raises Invalid for a new pod that has ephemeral containers."""
+def forbid_ephemeral_on_create(obj: Object) -> None:
+    """Check that a new pod has no ephemeral containers. Raises Invalid otherwise."""
     if obj["spec"].get(FIELD):
-        wrong = forbidden(PATH, "cannot be set on create")
-        raise errors.invalid("", "Pod", obj["metadata"].get("name", ""), [wrong])
+        error = forbidden(PATH, "cannot be set on create")
+        raise errors.invalid("", "Pod", obj["metadata"].get("name", ""), [error])

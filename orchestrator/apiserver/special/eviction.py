@@ -10,19 +10,19 @@ from functools import partial
 
 import msgspec
 
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.encoded import Encoded, Object, decode_part, encode_part
+from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part, encode_part
 from orchestrator.apimachinery.meta import rfc3339
 from orchestrator.apimachinery.selectors import from_label_selector
-from orchestrator.apiserver.call import Call, answer
+from orchestrator.apiserver.call import Call, body_response
 from orchestrator.apiserver.keys import list_prefix
-from orchestrator.apiserver.objects import typed_body
+from orchestrator.apiserver.objects import decode_typed_body
 from orchestrator.apiserver.special.binding import CREATED
-from orchestrator.apiserver.storage import Storage, encoded_of
-from orchestrator.apiserver.writes.delete import check_preconditions, delete
-from orchestrator.apiserver.writes.delete_options import with_body
-from orchestrator.apiserver.writes.write import Action, Admit, Operation, Submit, Write
+from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.writes.delete import check_preconditions, plan_deletion
+from orchestrator.apiserver.writes.delete_options import merge_body_options
+from orchestrator.apiserver.writes.write import Admit, Operation, Submit, Write, WriteAction
 from orchestrator.client.protocol import Options, Request, Response, Target, Verb
 from orchestrator.store.protocol import Value
 
@@ -30,7 +30,7 @@ MAX_DISRUPTED = 2000
 """The maximum size of a budget's ``disruptedPods``. Beyond it, evictions are refused until the controller catches
 up."""
 
-TARGET: Object = {
+DISRUPTION_TARGET: Object = {
     "type": "DisruptionTarget",
     "status": "True",
     "reason": "EvictionByEvictionAPI",
@@ -39,59 +39,61 @@ TARGET: Object = {
 """The condition of an evicted pod."""
 
 
-def eviction(call: Call, old: Object | None, kinds: Catalog) -> Object:
+def decode_eviction(call: Call, old: Object | None, kinds: ResourceCatalog) -> Object:
     """The Eviction that the body describes."""
-    body = typed_body(kinds, call, ("policy", "v1", "Eviction"))
-    named = (body.get("metadata") or {}).get("name") or call.name
-    if named != call.name:
+    body = decode_typed_body(kinds, call, ("policy", "v1", "Eviction"))
+    body_name = (body.get("metadata") or {}).get("name") or call.name
+    if body_name != call.name:
         raise errors.bad_request("name in URL does not match name in Eviction object")
     return body
 
 
-EVICTION = Action(Operation.CREATE, eviction, prepares=False, encodes=False)
+EVICTION = WriteAction(Operation.CREATE, decode_eviction, prepares=False, encodes=False)
 
 
-async def evict(storage: Storage, kinds: Catalog, admit: Admit, submit: Submit, call: Call) -> Response:
+async def evict_pod(storage: StoreClient, kinds: ResourceCatalog, admit: Admit, submit: Submit, call: Call) -> Response:
     """201 when the pod is deleted, 429 with the cause DisruptionBudget when a budget refuses."""
     body = await admit(call, EVICTION)
-    options = with_body(call.options, body.get("deleteOptions") or {})
+    options = merge_body_options(call.options, body.get("deleteOptions") or {})
     value = (await storage.get([call.key])).values[0]
     if value is None:
         raise call.not_found()
     pod = encoded_of(value).decode()
     check_preconditions(call, options, pod)
     if not _needs_no_budget(pod):
-        budget = await _budget_of(storage, call, pod)
+        budget = await _find_disruption_budget(storage, call, pod)
         if budget is not None:
-            response = await submit(_budget_call(kinds, call, budget, options), _disruption(pod))
+            response = await submit(_build_budget_call(kinds, call, budget, options), _make_disruption_action(pod))
             if response.code >= 400 and response.code != 404:  # 404: the budget is gone by now
                 return response
     request = msgspec.structs.replace(
         call.request, verb=Verb.DELETE, target=_without_subresource(call.request.target), options=options, body=b""
     )
-    response = await submit(call.about(call.resource, request), EVICTED)
-    return response if response.code >= 400 else answer(CREATED, 201)
+    response = await submit(call.for_resource(call.resource, request), EVICTED)
+    return response if response.code >= 400 else body_response(CREATED, 201)
 
 
 def _without_subresource(target: Target) -> Target:
     return msgspec.structs.replace(target, subresource="")
 
 
-def _delete_evicted(write: Write, kinds: Catalog) -> None:
+def _delete_evicted(write: Write, kinds: ResourceCatalog) -> None:
     """Delete an evicted pod. If the pod has a grace period, it gets the condition ``DisruptionTarget``."""
-    delete(write, kinds)
+    plan_deletion(write, kinds)
     change, encoded = write.change, write.result
     if change is None or change.parts is None or encoded is None:
         return
     status = decode_part(encoded.status)
-    others = [one for one in status.get("conditions") or () if one.get("type") != TARGET["type"]]
+    others = [
+        condition for condition in status.get("conditions") or () if condition.get("type") != DISRUPTION_TARGET["type"]
+    ]
     times = {"lastProbeTime": None, "lastTransitionTime": rfc3339(write.call.now)}
-    part = encode_part(status | {"conditions": [*others, TARGET | times]})
-    write.result = Encoded(encoded.metadata, part, encoded.rest, encoded.revision)
+    part = encode_part(status | {"conditions": [*others, DISRUPTION_TARGET | times]})
+    write.result = EncodedObject(encoded.metadata, part, encoded.rest, encoded.revision)
     write.change = msgspec.structs.replace(change, parts=(change.parts[0], part, change.parts[2]))
 
 
-EVICTED = Action(Operation.DELETE, fold=_delete_evicted, prepares=False, encodes=False, glances=True)
+EVICTED = WriteAction(Operation.DELETE, fold=_delete_evicted, prepares=False, encodes=False, glances=True)
 
 
 def _needs_no_budget(pod: Object) -> bool:
@@ -99,68 +101,72 @@ def _needs_no_budget(pod: Object) -> bool:
     return phase in ("Succeeded", "Failed", "Pending") or bool(pod["metadata"].get("deletionTimestamp"))
 
 
-async def _budget_of(storage: Storage, call: Call, pod: Object) -> Value | None:
+async def _find_disruption_budget(storage: StoreClient, call: Call, pod: Object) -> Value | None:
     reply = await storage.range(list_prefix("policy", "poddisruptionbudgets", call.namespace))
     labels = pod["metadata"].get("labels") or {}
-    found = [value for value in reply.values if _selects(value, labels)]
-    if len(found) > 1:
+    budgets = [value for value in reply.values if _budget_selects(value, labels)]
+    if len(budgets) > 1:
         raise errors.status(
             500,
             "InternalError",
             "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.",
         )
-    return found[0] if found else None
+    return budgets[0] if budgets else None
 
 
-def _selects(value: Value, labels: dict[str, str]) -> bool:
+def _budget_selects(value: Value, labels: dict[str, str]) -> bool:
     selector = encoded_of(value).decode_rest()["spec"].get("selector")
     return selector is not None and from_label_selector(selector).matches(labels)
 
 
-def _budget_call(kinds: Catalog, call: Call, budget: Value, options: Options) -> Call:
+def _build_budget_call(kinds: ResourceCatalog, call: Call, budget: Value, options: Options) -> Call:
     """An update of the budget's status in the name of the caller."""
     resource = kinds.resource("policy", "v1", "poddisruptionbudgets")
     assert resource is not None
     name = budget.key.rpartition("/")[2]
     target = Target("policy", "v1", resource.plural, call.namespace, name, "status")
     changed = Options(dry_run=options.dry_run or call.options.dry_run, field_manager="kube-apiserver")
-    return call.about(resource, Request(Verb.UPDATE, target, options=changed, cause=call.request.cause))
+    return call.for_resource(resource, Request(Verb.UPDATE, target, options=changed, cause=call.request.cause))
 
 
-def _disruption(pod: Object) -> Action:
-    return Action(Operation.UPDATE, partial(_take_one, pod))
+def _make_disruption_action(pod: Object) -> WriteAction:
+    return WriteAction(Operation.UPDATE, partial(_consume_disruption, pod))
 
 
-def _take_one(pod: Object, call: Call, budget: Object | None, kinds: Catalog) -> Object:
+def _consume_disruption(pod: Object, call: Call, budget: Object | None, kinds: ResourceCatalog) -> Object:
     """The budget with one disruption less. Raises TooManyRequests when it allows none."""
     if budget is None:
         raise call.not_found()
     status = budget.get("status") or {}
     changed = {**budget, "metadata": dict(budget["metadata"]), "status": dict(status)}
-    if not _ready(pod) and _lets_unready_go(budget):
+    if not _is_pod_ready(pod) and _allows_unready_eviction(budget):
         return changed
-    _check(budget, status)
+    _require_current_budget(budget, status)
     name, pod_name = budget["metadata"]["name"], pod["metadata"]["name"]
     allowed = status.get("disruptionsAllowed", 0)
     if allowed <= 0:
         needed, healthy = status.get("desiredHealthy", 0), status.get("currentHealthy", 0)
-        raise _refused(f"The disruption budget {name} needs {needed} healthy pods and has {healthy} currently")
+        raise _build_budget_error(
+            f"The disruption budget {name} needs {needed} healthy pods and has {healthy} currently"
+        )
     disrupted = (status.get("disruptedPods") or {}) | {pod_name: rfc3339(call.now)}
     changed["status"] |= {
         "disruptionsAllowed": allowed - 1,
         "disruptedPods": disrupted,
-        "conditions": _conditions(status, budget, allowed - 1, rfc3339(call.now)),
+        "conditions": _update_budget_conditions(status, budget, allowed - 1, rfc3339(call.now)),
     }
     return changed
 
 
-def _conditions(status: Object, budget: Object, allowed: int, now: str) -> list[Object]:
+def _update_budget_conditions(status: Object, budget: Object, allowed: int, now: str) -> list[Object]:
     """The budget's conditions, with ``DisruptionAllowed`` updated for ``allowed`` remaining disruptions."""
     kind = "DisruptionAllowed"
-    held: Object = next((one for one in status.get("conditions") or () if one.get("type") == kind), {})
+    previous: Object = next(
+        (condition for condition in status.get("conditions") or () if condition.get("type") == kind), {}
+    )
     state = "True" if allowed > 0 else "False"
-    since = held.get("lastTransitionTime") if held.get("status") == state else now
-    made: Object = {
+    since = previous.get("lastTransitionTime") if previous.get("status") == state else now
+    updated: Object = {
         "type": kind,
         "status": state,
         "observedGeneration": budget["metadata"].get("generation", 0),
@@ -168,29 +174,29 @@ def _conditions(status: Object, budget: Object, allowed: int, now: str) -> list[
         "reason": "SufficientPods" if allowed > 0 else "InsufficientPods",
         "message": "",
     }
-    return [*(one for one in status.get("conditions") or () if one.get("type") != kind), made]
+    return [*(condition for condition in status.get("conditions") or () if condition.get("type") != kind), updated]
 
 
-def _check(budget: Object, status: Object) -> None:
+def _require_current_budget(budget: Object, status: Object) -> None:
     name = budget["metadata"]["name"]
     if status.get("observedGeneration", 0) < budget["metadata"].get("generation", 0):
-        raise _refused(f"The disruption budget {name} is still being processed by the server.", seconds=10)
+        raise _build_budget_error(f"The disruption budget {name} is still being processed by the server.", seconds=10)
     if len(status.get("disruptedPods") or {}) > MAX_DISRUPTED:
-        raise _refused("DisruptedPods map too big - too many evictions not confirmed by PDB controller")
+        raise _build_budget_error("DisruptedPods map too big - too many evictions not confirmed by PDB controller")
 
 
-def _refused(text: str, seconds: int = 0) -> errors.StatusError:
+def _build_budget_error(text: str, seconds: int = 0) -> errors.StatusError:
     message = "Cannot evict pod as it would violate the pod's disruption budget."
     details: Object = {"causes": [{"reason": "DisruptionBudget", "message": text}], "retryAfterSeconds": seconds}
     return errors.status(429, "TooManyRequests", message, details)
 
 
-def _ready(pod: Object) -> bool:
+def _is_pod_ready(pod: Object) -> bool:
     conditions = (pod.get("status") or {}).get("conditions") or ()
-    return any(one.get("type") == "Ready" and one.get("status") == "True" for one in conditions)
+    return any(condition.get("type") == "Ready" and condition.get("status") == "True" for condition in conditions)
 
 
-def _lets_unready_go(budget: Object) -> bool:
+def _allows_unready_eviction(budget: Object) -> bool:
     if (budget.get("spec") or {}).get("unhealthyPodEvictionPolicy") == "AlwaysAllow":
         return True
     status = budget.get("status") or {}

@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.objects import decode_object
 from orchestrator.apiserver.writes.update import check_preconditions
 
 
-def finalize(call: Call, old: Object | None, kinds: Catalog) -> Object:
+def finalize_namespace(call: Call, old: Object | None, kinds: ResourceCatalog) -> Object:
     """The namespace with the finalizers of the body."""
     if old is None:
         raise call.not_found()
-    asked = decode_object(kinds, call, call.body())
-    check_preconditions(call, asked, old)
+    requested = decode_object(kinds, call, call.decode_body())
+    check_preconditions(call, requested, old)
     spec = dict(old.get("spec") or {})
-    finalizers = (asked.get("spec") or {}).get("finalizers") or []
+    finalizers = (requested.get("spec") or {}).get("finalizers") or []
     if finalizers:
         spec["finalizers"] = finalizers
     else:

@@ -7,13 +7,13 @@ from collections.abc import Callable
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import rfc3339
 from orchestrator.apiserver.authorizer import Authorizer
-from orchestrator.apiserver.mirror import Mirror
-from orchestrator.apiserver.special.allocator import Allocator
-from orchestrator.apiserver.special.claim_status import ClaimStatus
+from orchestrator.apiserver.mirror import ObjectMirror
+from orchestrator.apiserver.special.allocator import ServiceAllocator
+from orchestrator.apiserver.special.claim_status import ClaimStatusAuthorizer
 from orchestrator.apiserver.special.devices import GROUP as DEVICES
-from orchestrator.apiserver.special.devices import check_devices
-from orchestrator.apiserver.special.ephemeral import check_pod
-from orchestrator.apiserver.special.escalation import check_binding, check_role
+from orchestrator.apiserver.special.devices import admit_device_write
+from orchestrator.apiserver.special.ephemeral import forbid_ephemeral_on_create
+from orchestrator.apiserver.special.escalation import check_binding_escalation, check_role_escalation
 from orchestrator.apiserver.special.pod_certificates import check_pod_certificate
 from orchestrator.apiserver.special.services import reserve_service
 from orchestrator.apiserver.special.signing_requests import GROUP as CERTIFICATES
@@ -21,44 +21,45 @@ from orchestrator.apiserver.special.signing_requests import check_signing_reques
 from orchestrator.apiserver.writes.write import Write
 
 RBAC = "rbac.authorization.k8s.io"
-OF_CERTIFICATES: dict[str, Callable[[Authorizer, Write], None]] = {
+CERTIFICATE_CHECKS: dict[str, Callable[[Authorizer, Write], None]] = {
     "CertificateSigningRequest": check_signing_request,
     "ClusterTrustBundle": check_trust_bundle,
     "PodCertificateRequest": check_pod_certificate,
 }
-GRANTS: dict[tuple[str, str], Callable[[Authorizer, Write], None]] = {
-    (RBAC, "Role"): check_role,
-    (RBAC, "ClusterRole"): check_role,
-    (RBAC, "RoleBinding"): check_binding,
-    (RBAC, "ClusterRoleBinding"): check_binding,
+ESCALATION_CHECKS: dict[tuple[str, str], Callable[[Authorizer, Write], None]] = {
+    (RBAC, "Role"): check_role_escalation,
+    (RBAC, "ClusterRole"): check_role_escalation,
+    (RBAC, "RoleBinding"): check_binding_escalation,
+    (RBAC, "ClusterRoleBinding"): check_binding_escalation,
 }
 
 
-class Guards:
-    def __init__(self, authorizer: Authorizer, allocator: Allocator, mirror: Mirror) -> None:
+class KindChecks:
+    def __init__(self, authorizer: Authorizer, allocator: ServiceAllocator, mirror: ObjectMirror) -> None:
         self._mirror = mirror
         self._authorizer = authorizer
         self._allocator = allocator
-        self.claim_status = ClaimStatus(authorizer)
+        self.claim_status = ClaimStatusAuthorizer(authorizer)
 
-    def check(self, write: Write) -> None:
-        """Raises ``StatusError`` for what the caller may not put into an object of this kind."""
+    def check_write(self, write: Write) -> None:
+        """Run the checks of the written kind. Raises ``StatusError`` for what the caller may not put into such an
+        object."""
         resource = write.resource
         if resource.group == CERTIFICATES:
-            OF_CERTIFICATES[resource.kind](self._authorizer, write)
+            CERTIFICATE_CHECKS[resource.kind](self._authorizer, write)
             return
         if resource.group == DEVICES:
-            check_devices(self._mirror, write)
+            admit_device_write(self._mirror, write)
             return
         if write.call.subresource:
             return
-        grants = GRANTS.get((resource.group, resource.kind))
+        grants = ESCALATION_CHECKS.get((resource.group, resource.kind))
         if grants is not None:
             grants(self._authorizer, write)
         elif write.old is None and not resource.group:
-            _check_new(write, resource.kind)
+            _prepare_new_core_object(write, resource.kind)
 
-    def reserve(self, write: Write) -> Callable[[], None] | None:
+    def reserve_allocations(self, write: Write) -> Callable[[], None] | None:
         """Reserve a Service's addresses and ports. Returns a function that releases them; None if there are none."""
         resource = write.resource
         if resource.kind == "Service" and not resource.group and not write.call.subresource:
@@ -67,10 +68,10 @@ class Guards:
         return None
 
 
-def _check_new(write: Write, kind: str) -> None:
+def _prepare_new_core_object(write: Write, kind: str) -> None:
     obj: Object | None = write.new
     assert obj is not None
     if kind == "Pod":
-        check_pod(obj)
+        forbid_ephemeral_on_create(obj)
     elif kind == "PersistentVolume":
         obj["status"] = (obj.get("status") or {}) | {"lastPhaseTransitionTime": rfc3339(write.call.now)}

@@ -35,53 +35,55 @@ _REQUEST, _CHAIN = _SPEC.child("stubPKCS10Request"), _STATUS.child("certificateC
 
 
 def check_pod_certificate(authorizer: Authorizer, write: Write) -> None:
-    """Raises Invalid."""
+    """Validate a new PodCertificateRequest or a write to its status. Raises Invalid."""
     obj, old = write.new, write.old
     assert obj is not None
     if old is None:
-        faults = _key_faults(obj.get("spec") or {})
+        field_errors = _validate_stub_request(obj.get("spec") or {})
     elif write.call.subresource == "status":
-        faults = _status_faults(obj, old, write.call.now) or _permission_faults(authorizer, write, obj, old)
+        field_errors = _validate_status_update(obj, old, write.call.now) or _validate_signer_permission(
+            authorizer, write, obj, old
+        )
     else:
         return
-    if faults:
-        raise errors.invalid(GROUP, write.resource.kind, write.name, faults)
+    if field_errors:
+        raise errors.invalid(GROUP, write.resource.kind, write.name, field_errors)
 
 
-def _permission_faults(authorizer: Authorizer, write: Write, obj: Object, old: Object) -> list[FieldError]:
-    who, signer = write.call.identity, (old.get("spec") or {}).get("signerName") or ""
-    if _status(obj) == _status(old) or may_use_signer(authorizer, who, "sign", signer):
+def _validate_signer_permission(authorizer: Authorizer, write: Write, obj: Object, old: Object) -> list[FieldError]:
+    identity, signer = write.call.identity, (old.get("spec") or {}).get("signerName") or ""
+    if _get_nonempty_status(obj) == _get_nonempty_status(old) or may_use_signer(authorizer, identity, "sign", signer):
         return []
-    text = f'User {quote(who.user)} is not permitted to "sign" for signer {quote(signer)}'
+    text = f'User {quote(identity.user)} is not permitted to "sign" for signer {quote(signer)}'
     return [forbidden(_SPEC.child("signerName"), text)]
 
 
 # The key
 
 
-def _key_faults(spec: Object) -> list[FieldError]:
+def _validate_stub_request(spec: Object) -> list[FieldError]:
     """The errors in ``stubPKCS10Request``: its key must be of a supported type, and must have signed it."""
     stub = spec.get("stubPKCS10Request")
     if not stub:
         text = "exactly one of (stubPKCS10Request) or (pkixPublicKey, proofOfPossession) must be set"
         return [invalid(_SPEC, OMITTED, text)]
     try:
-        request = read_stub(stub)
+        request = parse_stub_request(stub)
     except ValueError:
         return [invalid(_REQUEST, OMITTED, "must be a valid PKCS#10 CSR")]
-    if wrong := _kind_fault(request.public_key()):
-        return [invalid(_REQUEST, OMITTED, wrong)]
+    if message := _check_key_type(request.public_key()):
+        return [invalid(_REQUEST, OMITTED, message)]
     return [] if request.is_signature_valid else [invalid(_REQUEST, OMITTED, "invalid signature")]
 
 
-def read_stub(text: str) -> x509.CertificateSigningRequest:
-    """Raises ValueError."""
+def parse_stub_request(text: str) -> x509.CertificateSigningRequest:
+    """Parse a PKCS#10 request in base64 DER. Raises ValueError."""
     from cryptography import x509
 
     return x509.load_der_x509_csr(base64.b64decode(text))
 
 
-def _kind_fault(key: Any) -> str:
+def _check_key_type(key: Any) -> str:
     from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
     if isinstance(key, ed25519.Ed25519PublicKey):
@@ -96,20 +98,20 @@ def _kind_fault(key: Any) -> str:
 # The decision
 
 
-def _status(obj: Object) -> Object:
+def _get_nonempty_status(obj: Object) -> Object:
     return {key: value for key, value in (obj.get("status") or {}).items() if value}
 
 
-def _status_faults(obj: Object, old: Object, now: float) -> list[FieldError]:
+def _validate_status_update(obj: Object, old: Object, now: float) -> list[FieldError]:
     """The errors in a status update. A request is issued, denied or failed once; nothing else changes its status."""
-    status, before, conditions = _status(obj), _status(old), _STATUS.child("conditions")
+    status, before, conditions = _get_nonempty_status(obj), _get_nonempty_status(old), _STATUS.child("conditions")
     kinds = []
-    for position, one in enumerate(status.get("conditions") or ()):
-        if one.get("type") not in FINAL:
-            return [not_supported(conditions.index(position).child("type"), one.get("type", ""), FINAL)]
-        if one.get("status") != "True":
-            return [not_supported(conditions.index(position).child("status"), one.get("status", ""), ("True",))]
-        kinds.append(one["type"])
+    for position, condition in enumerate(status.get("conditions") or ()):
+        if condition.get("type") not in FINAL:
+            return [not_supported(conditions.index(position).child("type"), condition.get("type", ""), FINAL)]
+        if condition.get("status") != "True":
+            return [not_supported(conditions.index(position).child("status"), condition.get("status", ""), ("True",))]
+        kinds.append(condition["type"])
     if len(kinds) > 1:
         text = 'There may be at most one condition with type "Issued", "Denied", or "Failed"'
         return [invalid(conditions.index(1).child("type"), kinds[1], text)]
@@ -117,7 +119,7 @@ def _status_faults(obj: Object, old: Object, now: float) -> list[FieldError]:
         text = "immutable after PodCertificateRequest is issued, denied, or failed"
         return [] if status == before else [invalid(_STATUS, OMITTED, text)]
     if kinds == ["Issued"]:
-        return _issue_faults(status, old.get("spec") or {}, now)
+        return _validate_issued_certificate(status, old.get("spec") or {}, now)
     if kinds:
         text = "non-condition status fields must be empty when denying or failing the PodCertificateRequest"
         return [invalid(_STATUS, OMITTED, text)] if status.keys() != {"conditions"} else []
@@ -125,7 +127,7 @@ def _status_faults(obj: Object, old: Object, now: float) -> list[FieldError]:
     return [invalid(_STATUS, OMITTED, text)] if status != before else []
 
 
-def _issue_faults(status: Object, spec: Object, now: float) -> list[FieldError]:
+def _validate_issued_certificate(status: Object, spec: Object, now: float) -> list[FieldError]:
     """The errors in an issued certificate. It must be for the requested key, and the times in the status must match
     it."""
     from cryptography import x509
@@ -135,14 +137,14 @@ def _issue_faults(status: Object, spec: Object, now: float) -> list[FieldError]:
         leaf = x509.load_pem_x509_certificates(chain.encode())[0]
     except (ValueError, IndexError):
         return [invalid(_CHAIN, chain, "issued certificate chain must consist of valid CERTIFICATE PEM blocks")]
-    if leaf.public_key() != read_stub(spec["stubPKCS10Request"]).public_key():
+    if leaf.public_key() != parse_stub_request(spec["stubPKCS10Request"]).public_key():
         return [invalid(_CHAIN, chain, "leaf certificate was not issued to the requested public key")]
     names = ("notBefore", "notAfter", "beginRefreshAt")
     missing = [required(_STATUS.child(name), "must be present") for name in names if not status.get(name)]
     if missing:
         return missing
     begin, end, refresh = (parse_time(status[name]) for name in names)
-    first, last = _seconds(leaf.not_valid_before_utc), _seconds(leaf.not_valid_after_utc)
+    first, last = _to_unix_seconds(leaf.not_valid_before_utc), _to_unix_seconds(leaf.not_valid_after_utc)
     longest = spec.get("maxExpirationSeconds") or 0
     rules = (
         (begin == first, "notBefore", "must be set to the NotBefore time encoded in the leaf certificate"),
@@ -164,5 +166,5 @@ def _issue_faults(status: Object, spec: Object, now: float) -> list[FieldError]:
     return [invalid(_STATUS.child(name), status[name], text) for holds, name, text in rules if not holds][:1]
 
 
-def _seconds(moment: datetime.datetime) -> float:
-    return moment.timestamp()
+def _to_unix_seconds(timestamp: datetime.datetime) -> float:
+    return timestamp.timestamp()

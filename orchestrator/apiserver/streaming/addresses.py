@@ -19,7 +19,7 @@ METADATA_SERVERS = frozenset(map(ipaddress.ip_address, ("fd00:ec2::254", "100.10
 """Metadata servers of clouds outside the link-local range: AWS over IPv6, Alibaba and Azure."""
 
 
-class Wanted(NamedTuple):
+class ProxyTarget(NamedTuple):
     """The parts of ``[SCHEME:]NAME[:PORT]``; ``port`` is a number, a name or empty."""
 
     scheme: str
@@ -27,7 +27,7 @@ class Wanted(NamedTuple):
     port: str
 
 
-class Candidate(NamedTuple):
+class EndpointCandidate(NamedTuple):
     """An endpoint of a Service and the name of its pod."""
 
     address: str
@@ -35,85 +35,93 @@ class Candidate(NamedTuple):
     pod: str
 
 
-def wanted(resource: str, text: str) -> Wanted:
+def parse_proxy_target(resource: str, text: str) -> ProxyTarget:
     """Parse the name in the URL. A scheme requires the second colon, as in ``https:web:``. Raises BadRequest."""
     parts = text.split(":")
     match parts:
         case [name]:
-            found = Wanted("", name, "")
+            target = ProxyTarget("", name, "")
         case [name, port]:
-            found = Wanted("", name, port)
+            target = ProxyTarget("", name, port)
         case [scheme, name, port]:
-            found = Wanted(scheme, name, port)
+            target = ProxyTarget(scheme, name, port)
         case _:
-            found = Wanted("", "", "")
-    if not found.name or found.scheme not in SCHEMES:
+            target = ProxyTarget("", "", "")
+    if not target.name or target.scheme not in SCHEMES:
         raise errors.bad_request(f"invalid {resource.removesuffix('s')} request {quote(text)}")
-    return found
+    return target
 
 
 def is_number(port: str) -> bool:
     return port.isascii() and port.isdigit()
 
 
-def pod_port(pod: Mapping[str, Any], asked: Wanted) -> int:
+def select_pod_port(pod: Mapping[str, Any], target: ProxyTarget) -> int:
     """The requested port, else the pod's first declared one, else the default of the scheme.
 
     Raises ServiceUnavailable if ``asked.port`` is not a port number.
     """
-    if asked.port:
-        if not is_number(asked.port):
-            raise errors.service_unavailable(f"{UNREACHABLE}dial tcp: lookup tcp/{asked.port}: unknown port")
-        if not 0 < int(asked.port) <= MAX_PORT:
-            raise errors.service_unavailable(f"{UNREACHABLE}dial tcp: address {asked.port}: invalid port")
-        return int(asked.port)
-    declared = [port["containerPort"] for one in pod["spec"]["containers"] for port in one.get("ports") or ()]
-    return declared[0] if declared else 443 if asked.scheme == "https" else 80
+    if target.port:
+        if not is_number(target.port):
+            raise errors.service_unavailable(f"{UNREACHABLE}dial tcp: lookup tcp/{target.port}: unknown port")
+        if not 0 < int(target.port) <= MAX_PORT:
+            raise errors.service_unavailable(f"{UNREACHABLE}dial tcp: address {target.port}: invalid port")
+        return int(target.port)
+    declared = [
+        port["containerPort"] for container in pod["spec"]["containers"] for port in container.get("ports") or ()
+    ]
+    return declared[0] if declared else 443 if target.scheme == "https" else 80
 
 
-def port_name(service: Mapping[str, Any], asked: Wanted) -> str:
+def find_service_port_name(service: Mapping[str, Any], target: ProxyTarget) -> str:
     """The name of the Service's port with the requested number. Raises ServiceUnavailable."""
     for port in service["spec"].get("ports") or ():
-        if port["port"] == int(asked.port):
+        if port["port"] == int(target.port):
             return port.get("name") or ""
-    raise errors.service_unavailable(f"no service port {int(asked.port)} found for service {quote(asked.name)}")
+    raise errors.service_unavailable(f"no service port {int(target.port)} found for service {quote(target.name)}")
 
 
-def candidates(slices: Sequence[Mapping[str, Any]], service: str, port: str) -> Iterator[Candidate]:
+def iter_endpoint_candidates(
+    slices: Sequence[Mapping[str, Any]], service: str, port: str
+) -> Iterator[EndpointCandidate]:
     """The ready endpoints of a Service that belong to pods of its namespace, from the namespace's EndpointSlices."""
-    for one in slices:
-        metadata = one["metadata"]
+    for endpoint_slice in slices:
+        metadata = endpoint_slice["metadata"]
         if (metadata.get("labels") or {}).get(SERVICE_NAME) != service:
             continue
-        ports = [each["port"] for each in one.get("ports") or () if (each.get("name") or "") == port]
-        for endpoint in one.get("endpoints") or ():
+        ports = [
+            slice_port["port"]
+            for slice_port in endpoint_slice.get("ports") or ()
+            if (slice_port.get("name") or "") == port
+        ]
+        for endpoint in endpoint_slice.get("endpoints") or ():
             target = endpoint.get("targetRef") or {}
             is_pod = target.get("kind") == "Pod" and target.get("namespace") == metadata["namespace"]
             if is_pod and (endpoint.get("conditions") or {}).get("ready") is not False:
-                yield from (Candidate(endpoint["addresses"][0], number, target["name"]) for number in ports)
+                yield from (EndpointCandidate(endpoint["addresses"][0], number, target["name"]) for number in ports)
 
 
 def pod_addresses(pod: Mapping[str, Any]) -> list[str]:
     status = pod.get("status") or {}
-    return [one["ip"] for one in status.get("podIPs") or ()] or [ip for ip in (status.get("podIP"),) if ip]
+    return [entry["ip"] for entry in status.get("podIPs") or ()] or [ip for ip in (status.get("podIP"),) if ip]
 
 
-def is_allowed(address: str, node_addresses: Iterable[str]) -> bool:
+def is_allowed_address(address: str, node_addresses: Iterable[str]) -> bool:
     """Whether requests may be sent to this address of a pod.
 
     As upstream, it must be a global unicast address. A loopback address is allowed if the pod's node has one too: then
     the node is this machine, where pods of the process runtime have loopback addresses.
     """
-    ip = _parsed(address)
+    ip = _parse_address(address)
     if ip is None or ip in METADATA_SERVERS:
         return False
     if ip.is_loopback:
-        return any(node is not None and node.is_loopback for node in map(_parsed, node_addresses))
+        return any(node is not None and node.is_loopback for node in map(_parse_address, node_addresses))
     broadcast = ip == ipaddress.IPv4Address("255.255.255.255")
     return not (ip.is_unspecified or ip.is_multicast or ip.is_link_local or broadcast)
 
 
-def _parsed(address: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
+def _parse_address(address: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
     try:
         ip = ipaddress.ip_address(address)
     except ValueError:

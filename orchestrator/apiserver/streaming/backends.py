@@ -10,7 +10,7 @@ import random
 from collections.abc import Callable
 
 from actors import Ref
-from orchestrator.api.schema import schema
+from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, encode_part
 from orchestrator.apimachinery.quoting import quote
@@ -18,19 +18,19 @@ from orchestrator.apiserver.authorizer import Authorizer
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.door_messages import Backend, FindBackend
 from orchestrator.apiserver.keys import list_prefix, object_key
-from orchestrator.apiserver.rbac import Attributes
-from orchestrator.apiserver.storage import Storage, encoded_of
+from orchestrator.apiserver.rbac import RequestAttributes
+from orchestrator.apiserver.storage import StoreClient, encoded_of
 from orchestrator.apiserver.streaming.addresses import (
     NOT_ALLOWED,
     UNREACHABLE,
-    Wanted,
-    candidates,
-    is_allowed,
+    ProxyTarget,
+    find_service_port_name,
+    is_allowed_address,
     is_number,
+    iter_endpoint_candidates,
+    parse_proxy_target,
     pod_addresses,
-    pod_port,
-    port_name,
-    wanted,
+    select_pod_port,
 )
 from orchestrator.apiserver.streaming.locate import CONNECT
 from orchestrator.apiserver.writes.write import Admit
@@ -41,12 +41,12 @@ SIMULATED = "simulated:"
 """How the runtime version of a simulated node begins. The addresses of its pods exist only in the simulation."""
 
 
-class Backends:
+class ProxyBackendResolver:
     """Finds the backends of ``proxy`` requests. If ``nodes`` is None, this server reaches no kubelets."""
 
     def __init__(
         self,
-        storage: Storage,
+        storage: StoreClient,
         authorizer: Authorizer,
         admit: Admit,
         nodes: Callable[[str], Ref[NodeRequest]] | None,
@@ -58,80 +58,83 @@ class Backends:
         self._nodes = nodes
         self._random = source
 
-    async def find(self, message: FindBackend) -> Backend:
-        """The reply has a Status if the request is forbidden or has no backend."""
+    async def find_backend(self, message: FindBackend) -> Backend:
+        """Find the backend of a request. The reply has a Status if the request is forbidden or has no backend."""
         try:
-            return await self._found(message)
+            return await self._authorize_and_resolve(message)
         except errors.StatusError as error:
             return Backend(status=error.status)
 
-    async def _found(self, message: FindBackend) -> Backend:
+    async def _authorize_and_resolve(self, message: FindBackend) -> Backend:
         resource, name = message.resource, message.name
-        asked = Attributes(message.verb, "", "v1", resource, "proxy", message.namespace, name)
-        await self._authorizer.demand(message.identity, asked)
-        await self._admit(_call(message), CONNECT)
-        parts = wanted(resource, name)
+        attributes = RequestAttributes(message.verb, "", "v1", resource, "proxy", message.namespace, name)
+        await self._authorizer.require_allowed(message.identity, attributes)
+        await self._admit(_build_connect_call(message), CONNECT)
+        target = parse_proxy_target(resource, name)
         match resource:
             case "pods":
-                return await self._pod(message.namespace, parts)
+                return await self._resolve_pod(message.namespace, target)
             case "services":
-                return await self._service(message.namespace, parts)
-        return await self._node(parts)
+                return await self._resolve_service(message.namespace, target)
+        return await self._resolve_node(target)
 
-    async def _pod(self, namespace: str, asked: Wanted) -> Backend:
-        pod = await self._get("pods", namespace, asked.name)
+    async def _resolve_pod(self, namespace: str, target: ProxyTarget) -> Backend:
+        pod = await self._get_object("pods", namespace, target.name)
         if pod is None:
-            raise errors.not_found("", "pods", asked.name)
-        port = pod_port(pod, asked)
+            raise errors.not_found("", "pods", target.name)
+        port = select_pod_port(pod, target)
         addresses = pod_addresses(pod)
-        await self._check(pod, addresses[0] if addresses else "")
-        return Backend(asked.scheme or "http", addresses[0], port)
+        await self._require_reachable(pod, addresses[0] if addresses else "")
+        return Backend(target.scheme or "http", addresses[0], port)
 
-    async def _service(self, namespace: str, asked: Wanted) -> Backend:
-        port = asked.port
+    async def _resolve_service(self, namespace: str, target: ProxyTarget) -> Backend:
+        port = target.port
         if is_number(port):
-            service = await self._get("services", namespace, asked.name)
+            service = await self._get_object("services", namespace, target.name)
             if service is None:
-                raise errors.not_found("", "services", asked.name)
-            port = port_name(service, asked)
+                raise errors.not_found("", "services", target.name)
+            port = find_service_port_name(service, target)
         reply = await self._storage.range(list_prefix("discovery.k8s.io", "endpointslices", namespace))
-        found = list(candidates([encoded_of(value).decode() for value in reply.values], asked.name, port))
-        self._random.shuffle(found)
-        for one in found:
-            pod = await self._get("pods", namespace, one.pod)
-            if pod is not None and one.address in pod_addresses(pod):
-                await self._check(pod, one.address)
-                return Backend(asked.scheme or "http", one.address, one.port)
-        raise errors.service_unavailable(f"no endpoints available for service {quote(asked.name)}")
+        endpoints = list(
+            iter_endpoint_candidates([encoded_of(value).decode() for value in reply.values], target.name, port)
+        )
+        self._random.shuffle(endpoints)
+        for endpoint in endpoints:
+            pod = await self._get_object("pods", namespace, endpoint.pod)
+            if pod is not None and endpoint.address in pod_addresses(pod):
+                await self._require_reachable(pod, endpoint.address)
+                return Backend(target.scheme or "http", endpoint.address, endpoint.port)
+        raise errors.service_unavailable(f"no endpoints available for service {quote(target.name)}")
 
-    async def _node(self, asked: Wanted) -> Backend:
-        node = await self._get("nodes", "", asked.name)
+    async def _resolve_node(self, target: ProxyTarget) -> Backend:
+        node = await self._get_object("nodes", "", target.name)
         if node is None:
-            raise errors.not_found("", "nodes", asked.name)
+            raise errors.not_found("", "nodes", target.name)
         endpoints = (node.get("status") or {}).get("daemonEndpoints") or {}
         kubelet_port = (endpoints.get("kubeletEndpoint") or {}).get("Port")
-        if asked.port and asked.port != str(kubelet_port):
-            raise errors.bad_request(NOT_ALLOWED)  # upstream's answer for nodes with a loopback address
+        if target.port and target.port != str(kubelet_port):
+            raise errors.bad_request(NOT_ALLOWED)  # upstream's response for nodes with a loopback address
         if self._nodes is None:
             raise errors.service_unavailable("this server reaches no kubelets")
-        return Backend(node=asked.name, kubelet=self._nodes(asked.name))
+        return Backend(node=target.name, kubelet=self._nodes(target.name))
 
-    async def _check(self, pod: Object, address: str) -> None:
-        """Raises BadRequest if the address may not be contacted, ServiceUnavailable if it is simulated."""
-        node = await self._get("nodes", "", pod["spec"].get("nodeName") or "")
+    async def _require_reachable(self, pod: Object, address: str) -> None:
+        """Check that a pod's address may be contacted. Raises BadRequest if not, and ServiceUnavailable if it is
+        simulated."""
+        node = await self._get_object("nodes", "", pod["spec"].get("nodeName") or "")
         status = (node or {}).get("status") or {}
-        if not is_allowed(address, [one["address"] for one in status.get("addresses") or ()]):
+        if not is_allowed_address(address, [node_address["address"] for node_address in status.get("addresses") or ()]):
             raise errors.bad_request(NOT_ALLOWED)
         if str((status.get("nodeInfo") or {}).get("containerRuntimeVersion")).startswith(SIMULATED):
             raise errors.service_unavailable(f"{UNREACHABLE}pods of simulated nodes have no network")
 
-    async def _get(self, resource: str, namespace: str, name: str) -> Object | None:
+    async def _get_object(self, resource: str, namespace: str, name: str) -> Object | None:
         value = (await self._storage.get([object_key("", resource, namespace, name)])).values[0]
         return None if value is None else encoded_of(value).decode()
 
 
-def _call(message: FindBackend) -> Call:
-    resource = schema().resource("", "v1", message.resource)
+def _build_connect_call(message: FindBackend) -> Call:
+    resource = load_schema().resource("", "v1", message.resource)
     assert resource is not None
     target = Target("", "v1", message.resource, message.namespace, message.name, "proxy")
     body = encode_part({"path": message.path} if message.path else {})

@@ -17,13 +17,13 @@ from yarl import URL
 
 from actors import Actor
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.admission.webhooks.client import reason_of
+from orchestrator.apiserver.admission.webhooks.client import describe_call_error
 from orchestrator.apiserver.door_messages import Backend
 from orchestrator.apiserver.streaming.addresses import UNREACHABLE
 from orchestrator.apiserver.streaming.headers import request_headers, response_headers, switching_headers
-from orchestrator.apiserver.streaming.links import MAX_HTML_BYTES, Place
-from orchestrator.forwarding.headers import upgrade_of
-from orchestrator.forwarding.http import AUTOMATIC, invite_body, make_session, switch
+from orchestrator.apiserver.streaming.links import MAX_HTML_BYTES, LinkRewriter
+from orchestrator.forwarding.headers import upgrade_protocol
+from orchestrator.forwarding.http import AUTO_HEADERS, make_session, send_100_continue, tunnel_upgrade
 
 CONNECT_SECONDS = 30.0
 UNESCAPED = "/$&+,:;=@~"
@@ -31,7 +31,7 @@ UNESCAPED = "/$&+,:;=@~"
 SWITCHING_PROTOCOLS = 101
 
 
-async def forward(
+async def forward_to_backend(
     actor: Actor, request: web.BaseRequest, backend: Backend, prefix: str, rest: str
 ) -> web.StreamResponse:
     """Serve the request. ``prefix`` is the path up to and including ``/proxy``, ``rest`` the path of the backend.
@@ -41,28 +41,29 @@ async def forward(
     host = f"[{backend.host}]" if ":" in backend.host else backend.host
     default = 443 if backend.scheme == "https" else 80
     authority = host if backend.port == default else f"{host}:{backend.port}"
-    path = cleaned(rest)
+    path = normalize_path(rest)
     query = request.rel_url.raw_query_string
     url = URL(f"{backend.scheme}://{authority}{quote(path, UNESCAPED)}{'?' if query else ''}{query}", encoded=True)
     headers = request_headers(request.headers, request.remote or "", {"X-Forwarded-Uri": quote(prefix + path)})
-    return await relay(actor, request, url, headers, Place(prefix, authority, request.host))
+    return await relay_request(actor, request, url, headers, LinkRewriter(prefix, authority, request.host))
 
 
-async def relay(
+async def relay_request(
     actor: Actor,
     request: web.BaseRequest,
     url: URL,
     headers: CIMultiDict[str],
-    place: Place | None,
+    rewriter: LinkRewriter | None,
     *,
     tls: ssl.SSLContext | None = None,
     server_name: str | None = None,
 ) -> web.StreamResponse:
-    """Send the request to ``url`` and stream the response back. ``place`` None: its links stay as they are.
+    """Send the request to ``url`` and stream the response back. If ``rewriter`` is None, its links stay as they are.
 
-    ``tls`` None: the server's certificate is not verified. Raises ServiceUnavailable if it cannot be reached.
+    If ``tls`` is None, the server's certificate is not verified. Raises ServiceUnavailable if the server cannot be
+    reached.
     """
-    await invite_body(request)
+    await send_100_continue(request)
     async with make_session(CONNECT_SECONDS, force_close=True) as session:
         try:
             response = await session.request(
@@ -71,59 +72,61 @@ async def relay(
                 headers=headers,
                 data=request.content if request.body_exists else None,
                 allow_redirects=False,
-                skip_auto_headers=AUTOMATIC,
+                skip_auto_headers=AUTO_HEADERS,
                 ssl=tls or False,  # as upstream: pods have no certificate that could be verified
                 server_hostname=server_name,
             )
         except (aiohttp.ClientError, OSError) as error:
-            raise errors.service_unavailable(UNREACHABLE + reason_of(error)) from error
+            raise errors.service_unavailable(UNREACHABLE + describe_call_error(error)) from error
         async with response:
-            if upgrade_of(request.headers) and response.status < 400:
-                return await _switch(request, response)
-            return await _answer(actor, request, response, place)
+            if upgrade_protocol(request.headers) and response.status < 400:
+                return await _switch_protocols(request, response)
+            return await _stream_response(actor, request, response, rewriter)
 
 
-def cleaned(path: str) -> str:
+def normalize_path(path: str) -> str:
     """The absolute path without dot segments; a trailing slash stays."""
     clean = posixpath.normpath(path or "/")
     return clean + "/" if path.endswith("/") and clean != "/" else clean
 
 
-async def _switch(request: web.BaseRequest, response: aiohttp.ClientResponse) -> web.StreamResponse:
+async def _switch_protocols(request: web.BaseRequest, response: aiohttp.ClientResponse) -> web.StreamResponse:
     """Connect the client with the backend, which has accepted the upgrade. Raises a Status with code 500 if not."""
     if response.status != SWITCHING_PROTOCOLS or response.connection is None:
         raise errors.status(500, "", f"invalid upgrade response: status code {response.status}")
-    return await switch(request, response, switching_headers(response.headers))
+    return await tunnel_upgrade(request, response, switching_headers(response.headers))
 
 
-async def _answer(
-    actor: Actor, request: web.BaseRequest, response: aiohttp.ClientResponse, place: Place | None
+async def _stream_response(
+    actor: Actor, request: web.BaseRequest, response: aiohttp.ClientResponse, rewriter: LinkRewriter | None
 ) -> web.StreamResponse:
     headers = response_headers(response.headers)
     location = headers.get("Location", "")
-    if location and place is not None:
-        headers["Location"] = place.link(location)
-    is_page = place is not None and not location and response.content_type == "text/html" and request.method != "HEAD"
+    if location and rewriter is not None:
+        headers["Location"] = rewriter.rewrite_url(location)
+    is_page = (
+        rewriter is not None and not location and response.content_type == "text/html" and request.method != "HEAD"
+    )
     if is_page:
         headers.popall("Content-Length", None)
-    made = web.StreamResponse(status=response.status, reason=response.reason, headers=headers)
+    client_response = web.StreamResponse(status=response.status, reason=response.reason, headers=headers)
     try:
-        start = await _page(actor, response, place) if is_page and place else b""
-        await made.prepare(request)
+        start = await _read_rewritten_page(actor, response, rewriter) if is_page and rewriter else b""
+        await client_response.prepare(request)
         if start:
-            await made.write(start)
+            await client_response.write(start)
         async for chunk in response.content.iter_any():
-            await made.write(chunk)
-        await made.write_eof()
+            await client_response.write(chunk)
+        await client_response.write_eof()
     except aiohttp.ClientPayloadError:
         # The response has begun, so closing the connection is the only way to report that it is incomplete.
         if request.transport is not None:
             request.transport.close()
-        made.force_close()
-    return made
+        client_response.force_close()
+    return client_response
 
 
-async def _page(actor: Actor, response: aiohttp.ClientResponse, place: Place) -> bytes:
+async def _read_rewritten_page(actor: Actor, response: aiohttp.ClientResponse, rewriter: LinkRewriter) -> bytes:
     """The rewritten document; or, if it is too large, its unchanged beginning."""
     data = bytearray()
     async for chunk in response.content.iter_any():
@@ -131,4 +134,4 @@ async def _page(actor: Actor, response: aiohttp.ClientResponse, place: Place) ->
         if len(data) > MAX_HTML_BYTES:
             return bytes(data)
     encoding = response.headers.get("Content-Encoding", "").lower()
-    return await actor.context.blocking(place.body, bytes(data), encoding)
+    return await actor.context.blocking(rewriter.rewrite_body, bytes(data), encoding)

@@ -6,7 +6,12 @@ from collections.abc import Mapping
 
 from multidict import CIMultiDict, CIMultiDictProxy
 
-from orchestrator.forwarding.headers import end_to_end, forwarded_for, switching, upgrade_of
+from orchestrator.forwarding.headers import (
+    add_upgrade_headers,
+    extend_forwarded_for,
+    strip_hop_by_hop,
+    upgrade_protocol,
+)
 
 CREDENTIALS = "Authorization"
 TOKEN_PROTOCOL = "base64url.bearer.authorization.k8s.io."
@@ -17,26 +22,26 @@ CROSS_ORIGIN = tuple(f"Access-Control-Allow-{name}" for name in ("Credentials", 
 
 def request_headers(headers: CIMultiDictProxy[str], client: str, forwarded: Mapping[str, str]) -> CIMultiDict[str]:
     """The headers for the backend: without credentials, with the client's address and those in ``forwarded``."""
-    kept = end_to_end(headers)
-    for name in {name for name in kept if name.lower().startswith("impersonate-")} | {CREDENTIALS, "Expect"}:
-        kept.popall(name, None)
-    protocols = kept.popall("Sec-WebSocket-Protocol", [])
+    outgoing = strip_hop_by_hop(headers)
+    for name in {name for name in outgoing if name.lower().startswith("impersonate-")} | {CREDENTIALS, "Expect"}:
+        outgoing.popall(name, None)
+    protocols = outgoing.popall("Sec-WebSocket-Protocol", [])
     names = [name.strip() for line in protocols for name in line.split(",")]
     names = [name for name in names if not name.startswith(TOKEN_PROTOCOL)]
     if names:
-        kept["Sec-WebSocket-Protocol"] = ", ".join(names)
-    kept["X-Forwarded-For"] = forwarded_for(kept, client)
-    kept.update(forwarded)
-    return switching(kept, upgrade_of(headers))
+        outgoing["Sec-WebSocket-Protocol"] = ", ".join(names)
+    outgoing["X-Forwarded-For"] = extend_forwarded_for(outgoing, client)
+    outgoing.update(forwarded)
+    return add_upgrade_headers(outgoing, upgrade_protocol(headers))
 
 
 def response_headers(headers: CIMultiDictProxy[str]) -> CIMultiDict[str]:
-    kept = end_to_end(headers)
+    outgoing = strip_hop_by_hop(headers)
     for name in CROSS_ORIGIN:
-        kept.popall(name, None)
-    return kept
+        outgoing.popall(name, None)
+    return outgoing
 
 
 def switching_headers(headers: CIMultiDictProxy[str]) -> CIMultiDict[str]:
     """The headers of a response that switches protocols."""
-    return switching(end_to_end(headers), upgrade_of(headers))
+    return add_upgrade_headers(strip_hop_by_hop(headers), upgrade_protocol(headers))

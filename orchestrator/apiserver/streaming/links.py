@@ -11,7 +11,7 @@ import zlib
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
-from orchestrator.apiserver.streaming.markup import urls
+from orchestrator.apiserver.streaming.markup import find_url_spans
 
 MAX_HTML_BYTES = 1024 * 1024
 """Larger documents are passed on unchanged, because a document is rewritten in memory."""
@@ -19,7 +19,7 @@ WINDOW_BITS = {"gzip": 31, "deflate": 15}
 """zlib's parameter for each content encoding that can be rewritten."""
 
 
-class Place(NamedTuple):
+class LinkRewriter(NamedTuple):
     """Rewrites links for one proxied backend. ``prefix`` is the URL path up to and including ``/proxy``. The hosts
     include the port, unless it is the default."""
 
@@ -27,7 +27,7 @@ class Place(NamedTuple):
     backend_host: str
     client_host: str
 
-    def link(self, url: str) -> str:
+    def rewrite_url(self, url: str) -> str:
         """The URL as the client has to request it."""
         try:
             parts = urlsplit(url)
@@ -40,23 +40,23 @@ class Place(NamedTuple):
             return parts._replace(path=path).geturl()
         return parts._replace(scheme="", netloc="", path=path).geturl()
 
-    def document(self, text: str) -> str:
+    def rewrite_html(self, text: str) -> str:
         """An HTML document with its links rewritten; everything else stays as it is."""
-        written, done = [], 0
-        for start, end in urls(text):
+        chunks, copied_until = [], 0
+        for start, end in find_url_spans(text):
             before = html.unescape(text[start:end])
-            after = self.link(before)
+            after = self.rewrite_url(before)
             if after != before:
-                written += [text[done:start], html.escape(after)]
-                done = end
-        return "".join([*written, text[done:]])
+                chunks += [text[copied_until:start], html.escape(after)]
+                copied_until = end
+        return "".join([*chunks, text[copied_until:]])
 
-    def body(self, data: bytes, encoding: str) -> bytes:
+    def rewrite_body(self, data: bytes, encoding: str) -> bytes:
         """Rewrite the links in a response body, which may be compressed. Returns it unchanged if it cannot be decoded
         or is too large."""
         bits = WINDOW_BITS.get(encoding)
         if bits is None:
-            return self._bytes(data) if encoding in ("", "identity") else data
+            return self._rewrite_bytes(data) if encoding in ("", "identity") else data
         inflater = zlib.decompressobj(bits)
         try:
             plain = inflater.decompress(data, MAX_HTML_BYTES)
@@ -65,8 +65,9 @@ class Place(NamedTuple):
         if not inflater.eof:
             return data
         deflater = zlib.compressobj(wbits=bits)
-        return deflater.compress(self._bytes(plain)) + deflater.flush()
+        return deflater.compress(self._rewrite_bytes(plain)) + deflater.flush()
 
-    def _bytes(self, data: bytes) -> bytes:
-        """Markup is ASCII in all usual encodings, so Latin-1 keeps the other bytes."""
-        return self.document(data.decode("latin-1")).encode("latin-1", "xmlcharrefreplace")
+    def _rewrite_bytes(self, data: bytes) -> bytes:
+        """Rewrite the links in an undecoded document. Markup is ASCII in all usual encodings, so Latin-1 keeps the
+        other bytes."""
+        return self.rewrite_html(data.decode("latin-1")).encode("latin-1", "xmlcharrefreplace")

@@ -38,52 +38,52 @@ _ATTRIBUTE = re.compile(r"([^\s/>][^\s/>=]*)(?:\s*=\s*)?")
 _UNQUOTED = re.compile(r"[^\s>]*")
 
 
-def urls(text: str) -> Iterator[tuple[int, int]]:
+def find_url_spans(text: str) -> Iterator[tuple[int, int]]:
     """The start and end of each URL, without its quotes."""
-    at = text.find("<")
-    while at >= 0:
-        name = _NAME.match(text, at + 1)
+    offset = text.find("<")
+    while offset >= 0:
+        name = _NAME.match(text, offset + 1)
         if name is not None:
-            at = yield from _tag(text, name.end(), name[0].lower())
+            offset = yield from _scan_tag(text, name.end(), name[0].lower())
             text_end = _TEXT_ENDS.get(name[0].lower())
-            if text_end is not None and at >= 0:
-                found = text_end.search(text, at)
-                at = found.start() if found else -1
-        elif text.startswith("<!--", at):
-            at = text.find("-->", at + 4)
-        elif text.startswith(("<!", "<?", "</"), at):
-            at = text.find(">", at)
+            if text_end is not None and offset >= 0:
+                match = text_end.search(text, offset)
+                offset = match.start() if match else -1
+        elif text.startswith("<!--", offset):
+            offset = text.find("-->", offset + 4)
+        elif text.startswith(("<!", "<?", "</"), offset):
+            offset = text.find(">", offset)
         else:
-            at += 1
-        if at >= 0:
-            at = text.find("<", at)
+            offset += 1
+        if offset >= 0:
+            offset = text.find("<", offset)
 
 
-def _tag(text: str, at: int, element: str) -> Generator[tuple[int, int], None, int]:
+def _scan_tag(text: str, offset: int, element: str) -> Generator[tuple[int, int], None, int]:
     """Yields the URLs of a start tag, from the end of its name. Returns the end of the tag, -1 if it has none."""
     while True:
-        at = _end(_SPACE, text, at)
-        attribute = _ATTRIBUTE.match(text, at)
+        offset = _find_match_end(_SPACE, text, offset)
+        attribute = _ATTRIBUTE.match(text, offset)
         if attribute is None:
-            return at if at < len(text) else -1
-        at = attribute.end()
+            return offset if offset < len(text) else -1
+        offset = attribute.end()
         if "=" not in attribute[0][len(attribute[1]) :]:
             continue
-        quotation = text[at : at + 1]
+        quotation = text[offset : offset + 1]
         if quotation in ('"', "'"):
-            start, end = at + 1, text.find(quotation, at + 1)
-            at = end + 1
+            start, end = offset + 1, text.find(quotation, offset + 1)
+            offset = end + 1
         else:
-            start, end = at, _end(_UNQUOTED, text, at)
-            at = end
+            start, end = offset, _find_match_end(_UNQUOTED, text, offset)
+            offset = end
         if end < 0 or not quotation:
             return -1
         if element in _ELEMENTS.get(attribute[1].lower(), ()):
             yield start, end
 
 
-def _end(pattern: re.Pattern[str], text: str, at: int) -> int:
+def _find_match_end(pattern: re.Pattern[str], text: str, offset: int) -> int:
     """The end of a match that may be empty."""
-    found = pattern.match(text, at)
-    assert found is not None
-    return found.end()
+    match = pattern.match(text, offset)
+    assert match is not None
+    return match.end()

@@ -10,15 +10,15 @@ from aiohttp import WSMsgType, web
 
 from actors import Actor
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.door_messages import Located
-from orchestrator.apiserver.streaming.sink import Session
-from orchestrator.apiserver.streaming.upgraded import UPGRADE_REQUIRED, Upgraded, chosen, is_spdy
-from orchestrator.client.node import Finished, OpenPort
+from orchestrator.apiserver.door_messages import PodLocation
+from orchestrator.apiserver.streaming.sink import KubeletSession
+from orchestrator.apiserver.streaming.upgraded import UPGRADE_REQUIRED, UpgradedConnection, is_spdy, negotiate_protocol
+from orchestrator.client.node import OpenPort, SessionFinished
 from orchestrator.forwarding.spdy import (
-    Connection,
-    Data,
-    GoneAway,
-    Pinged,
+    DataReceived,
+    GoAwayReceived,
+    PingReceived,
+    SpdyConnection,
     SpdyError,
     StreamOpened,
     StreamReset,
@@ -45,50 +45,56 @@ class Socket(Protocol):
     async def close(self) -> Any: ...
 
 
-async def stream_ports(
-    actor: Actor, request: web.BaseRequest, located: Located, name: str = "ports"
+async def stream_port_forward(
+    actor: Actor, request: web.BaseRequest, located: PodLocation, name: str = "ports"
 ) -> web.StreamResponse:
     """Serve a port-forward. ``name`` is the query parameter that lists the ports; SPDY clients do not need it."""
     if is_spdy(request):
-        return await _over_spdy(actor, request, located)
+        return await _forward_over_spdy(actor, request, located)
     if request.headers.get("Upgrade", "").lower() != "websocket":
         raise errors.bad_request(UPGRADE_REQUIRED)
     socket = web.WebSocketResponse(protocols=PROTOCOLS, max_msg_size=MAX_MESSAGE_BYTES, timeout=2.0)
     await socket.prepare(request)
-    forward = Tunnel(actor, located, socket) if socket.ws_protocol == TUNNEL else Pairs(actor, located, socket)
+    forwarder = (
+        SpdyPortForwarder(actor, located, socket)
+        if socket.ws_protocol == TUNNEL
+        else ChannelPortForwarder(actor, located, socket)
+    )
     try:
-        if isinstance(forward, Pairs):
-            await forward.begin([int(port) for text in request.query.getall(name, []) for port in text.split(",")])
+        if isinstance(forwarder, ChannelPortForwarder):
+            await forwarder.open_ports(
+                [int(port) for text in request.query.getall(name, []) for port in text.split(",")]
+            )
         async for message in socket:
-            if message.type is WSMsgType.BINARY and not await forward.take(message.data):
+            if message.type is WSMsgType.BINARY and not await forwarder.handle_client_message(message.data):
                 break
-    except (SpdyError, ValueError) as wrong:
-        actor.context.log.info("a port-forward ended", reason=str(wrong))
+    except (SpdyError, ValueError) as error:
+        actor.context.log.info("a port-forward ended", reason=str(error))
     finally:
-        await forward.close()
+        await forwarder.close()
         await socket.close()
     return socket
 
 
-async def _over_spdy(actor: Actor, request: web.BaseRequest, located: Located) -> web.StreamResponse:
-    connection = await Upgraded.accept(request, chosen(request, (PORT_FORWARD,)))
-    tunnel = Tunnel(actor, located, connection)
+async def _forward_over_spdy(actor: Actor, request: web.BaseRequest, located: PodLocation) -> web.StreamResponse:
+    connection = await UpgradedConnection.accept(request, negotiate_protocol(request, (PORT_FORWARD,)))
+    tunnel = SpdyPortForwarder(actor, located, connection)
     try:
-        async for data in connection.received():
-            if not await tunnel.take(data):
+        async for data in connection.iter_received():
+            if not await tunnel.handle_client_message(data):
                 break
-    except (SpdyError, ValueError, ConnectionError) as wrong:
-        actor.context.log.info("a port-forward ended", reason=str(wrong))
+    except (SpdyError, ValueError, ConnectionError) as error:
+        actor.context.log.info("a port-forward ended", reason=str(error))
     finally:
         await tunnel.close()
         await connection.close()
     return connection.response
 
 
-class Forward:
+class PortForwarder:
     """The base of both protocols: one task and one input queue per connection to the pod."""
 
-    def __init__(self, actor: Actor, located: Located, socket: Socket) -> None:
+    def __init__(self, actor: Actor, located: PodLocation, socket: Socket) -> None:
         self._actor = actor
         self._located = located
         self._socket = socket
@@ -100,133 +106,133 @@ class Forward:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    def start(self, channel: int, port: int) -> None:
+    def open_connection(self, channel: int, port: int) -> None:
         """Connect ``channel`` to ``port`` of the pod."""
         if len(self._inputs) >= MAX_CONNECTIONS:
             raise ValueError(f"more than {MAX_CONNECTIONS} connections")
         self._inputs[channel] = asyncio.Queue(PENDING_FRAMES)
-        self.own(self._connection(channel, port))
+        self.track_task(self._run_connection(channel, port))
 
-    def own(self, coroutine: Coroutine[Any, Any, None]) -> None:
+    def track_task(self, coroutine: Coroutine[Any, Any, None]) -> None:
         task = asyncio.create_task(coroutine, name="port forward")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    async def input(self, channel: int, data: bytes | None) -> None:
+    async def queue_input(self, channel: int, data: bytes | None) -> None:
         """Queue data for a connection; None marks the end of the client's data."""
         queue = self._inputs.get(channel)
         if queue is not None:
             await queue.put(data)
 
-    async def _connection(self, channel: int, port: int) -> None:
+    async def _run_connection(self, channel: int, port: int) -> None:
         node = self._located.node
         assert node is not None
         try:
-            async with Session(self._actor) as session:
+            async with KubeletSession(self._actor) as session:
                 await session.open(node, OpenPort(self._located.pod_uid, port, session.sink))
-                feeder = asyncio.create_task(self._feed(session, self._inputs[channel]), name="port input")
+                feeder = asyncio.create_task(self._feed_input(session, self._inputs[channel]), name="port input")
                 try:
-                    while not isinstance(frame := await session.next(), Finished):
-                        await self.output(channel, frame.data)
+                    while not isinstance(frame := await session.next_frame(), SessionFinished):
+                        await self.send_output(channel, frame.data)
                 finally:
                     feeder.cancel()
                     await asyncio.gather(feeder, return_exceptions=True)
-            await self.finish(channel, frame.error)
+            await self.finish_connection(channel, frame.error)
         except errors.StatusError as refused:
             uid = self._located.pod_uid
-            await self.finish(channel, f"error forwarding port {port} to pod {uid}, uid : {refused.message}")
+            await self.finish_connection(channel, f"error forwarding port {port} to pod {uid}, uid : {refused.message}")
         finally:
             self._inputs.pop(channel, None)
 
-    async def _feed(self, session: Session, queue: asyncio.Queue[bytes | None]) -> None:
+    async def _feed_input(self, session: KubeletSession, queue: asyncio.Queue[bytes | None]) -> None:
         while (data := await queue.get()) is not None:
             await session.write(data)
         await session.end_input()
 
-    async def take(self, message: bytes) -> bool:
+    async def handle_client_message(self, message: bytes) -> bool:
         """Process a message from the client; False ends the port-forward."""
         raise NotImplementedError
 
-    async def output(self, channel: int, data: bytes) -> None:
+    async def send_output(self, channel: int, data: bytes) -> None:
         raise NotImplementedError
 
-    async def finish(self, channel: int, error: str) -> None:
+    async def finish_connection(self, channel: int, error: str) -> None:
         raise NotImplementedError
 
 
-class Tunnel(Forward):
-    """SPDY. Each connection has an error and a data stream with the same ``requestID``."""
+class SpdyPortForwarder(PortForwarder):
+    """Port-forward over SPDY. Each connection has an error and a data stream with the same ``requestID``."""
 
-    def __init__(self, actor: Actor, located: Located, socket: Socket) -> None:
+    def __init__(self, actor: Actor, located: PodLocation, socket: Socket) -> None:
         super().__init__(actor, located, socket)
-        self._spdy = Connection()
+        self._spdy = SpdyConnection()
         self._errors: dict[str, int] = {}
         self._error_of: dict[int, int] = {}
 
-    async def take(self, message: bytes) -> bool:
+    async def handle_client_message(self, message: bytes) -> bool:
         for event in self._spdy.receive(message):
             match event:
                 case StreamOpened():
-                    await self._opened(event)
-                case Data():
+                    await self._on_stream_opened(event)
+                case DataReceived():
                     if event.data:
-                        await self._send(self._spdy.window(event.stream, len(event.data)))
-                        await self.input(event.stream, event.data)
+                        await self._send_frame(self._spdy.window_update_frame(event.stream, len(event.data)))
+                        await self.queue_input(event.stream, event.data)
                     if event.ended:
-                        await self.input(event.stream, None)
+                        await self.queue_input(event.stream, None)
                 case StreamReset():
-                    await self.input(event.stream, None)
-                case Pinged():
-                    await self._send(event.frame)
-                case GoneAway():
+                    await self.queue_input(event.stream, None)
+                case PingReceived():
+                    await self._send_frame(event.frame)
+                case GoAwayReceived():
                     return bool(self._inputs)
         return True
 
-    async def _opened(self, event: StreamOpened) -> None:
+    async def _on_stream_opened(self, event: StreamOpened) -> None:
         headers = event.headers
         request = headers.get("requestid", "")
-        await self._send(self._spdy.reply(event.stream))
+        await self._send_frame(self._spdy.syn_reply_frame(event.stream))
         if headers.get("streamtype") == "error":
             self._errors[request] = event.stream
             return
         self._error_of[event.stream] = self._errors.pop(request, 0)
-        self.start(event.stream, int(headers.get("port", "0")))
+        self.open_connection(event.stream, int(headers.get("port", "0")))
 
-    async def output(self, channel: int, data: bytes) -> None:
-        await self._send(self._spdy.data(channel, data))
+    async def send_output(self, channel: int, data: bytes) -> None:
+        await self._send_frame(self._spdy.data_frame(channel, data))
 
-    async def finish(self, channel: int, error: str) -> None:
+    async def finish_connection(self, channel: int, error: str) -> None:
         stream = self._error_of.pop(channel, 0)
         if stream:
-            await self._send(self._spdy.data(stream, error.encode(), last=True))
-        await self._send(self._spdy.data(channel, b"", last=True))
+            await self._send_frame(self._spdy.data_frame(stream, error.encode(), last=True))
+        await self._send_frame(self._spdy.data_frame(channel, b"", last=True))
 
-    async def _send(self, frame: bytes) -> None:
+    async def _send_frame(self, frame: bytes) -> None:
         if not self._socket.closed:
             await self._socket.send_bytes(frame)
 
 
-class Pairs(Forward):
+class ChannelPortForwarder(PortForwarder):
     """Two channels for the i-th port: 2i for data, 2i+1 for errors. Each starts with the port number, little-endian."""
 
-    async def begin(self, ports: list[int]) -> None:
+    async def open_ports(self, ports: list[int]) -> None:
         if not ports:
             raise ValueError("a port-forward without ports")
         for position, port in enumerate(ports):
             number = port.to_bytes(2, "little")
             for channel in (2 * position, 2 * position + 1):
                 await self._socket.send_bytes(bytes((channel,)) + number)
-            self.start(2 * position, port)
+            self.open_connection(2 * position, port)
 
-    async def take(self, message: bytes) -> bool:
+    async def handle_client_message(self, message: bytes) -> bool:
         if message and message[0] % 2 == 0 and len(message) > 1:
-            await self.input(message[0], message[1:])
+            await self.queue_input(message[0], message[1:])
         return True
 
-    async def output(self, channel: int, data: bytes) -> None:
+    async def send_output(self, channel: int, data: bytes) -> None:
         await self._socket.send_bytes(bytes((channel,)) + data)
 
-    async def finish(self, channel: int, error: str) -> None:
+    async def finish_connection(self, channel: int, error: str) -> None:
         if error and not self._socket.closed:
             await self._socket.send_bytes(bytes((channel + 1,)) + error.encode())
         if not self._inputs.keys() - {channel}:

@@ -9,10 +9,10 @@ from multidict import MultiMapping
 
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.door_messages import Located
-from orchestrator.apiserver.http.query import boolean
-from orchestrator.apiserver.streaming.sink import Session
-from orchestrator.client.node import Finished, OpenAttach, OpenExec
+from orchestrator.apiserver.door_messages import PodLocation
+from orchestrator.apiserver.http.query import parse_boolean
+from orchestrator.apiserver.streaming.sink import KubeletSession
+from orchestrator.client.node import OpenAttach, OpenExec, SessionFinished
 
 FLAGS = ("stdin", "stdout", "stderr", "tty")
 NAMES = dict(zip(FLAGS, FLAGS, strict=True))
@@ -27,16 +27,16 @@ def connect_options(query: MultiMapping[str], kind: str) -> Object:
         return {"ports": ports} if ports else {}
     if kind not in ("exec", "attach"):
         return {}
-    options: Object = {name: True for name in FLAGS if name in query and boolean(query[name])}
+    options: Object = {name: True for name in FLAGS if name in query and parse_boolean(query[name])}
     command = query.getall("command", []) if kind == "exec" else []
     return options | ({"command": command} if command else {})
 
 
-def open_message(
-    request: web.BaseRequest, located: Located, session: Session, kind: str, names: Mapping[str, str]
+def build_open_message(
+    request: web.BaseRequest, located: PodLocation, session: KubeletSession, kind: str, names: Mapping[str, str]
 ) -> OpenExec | OpenAttach:
     query = request.query
-    flags = {flag: name in query and boolean(query[name]) for flag, name in names.items()}
+    flags = {flag: name in query and parse_boolean(query[name]) for flag, name in names.items()}
     if not any(flags[name] for name in ("stdin", "stdout", "stderr")):
         raise errors.bad_request("you must specify at least 1 of stdin, stdout, stderr")
     if kind == "attach":
@@ -47,7 +47,7 @@ def open_message(
     return OpenExec(located.pod_uid, located.container, command, session.sink, **flags)
 
 
-def status_of(frame: Finished) -> Object:
+def build_exit_status(frame: SessionFinished) -> Object:
     if frame.error:
         message = f"Internal error occurred: {frame.error}"
         causes = {"causes": [{"message": frame.error}]}

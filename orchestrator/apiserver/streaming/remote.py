@@ -17,20 +17,20 @@ from aiohttp import WSMsgType, web
 from actors import Actor
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.door_messages import Located
-from orchestrator.apiserver.streaming.program import NAMES, open_message, status_of
+from orchestrator.apiserver.door_messages import PodLocation
+from orchestrator.apiserver.streaming.program import NAMES, build_exit_status, build_open_message
 from orchestrator.apiserver.streaming.remote_spdy import stream_spdy
-from orchestrator.apiserver.streaming.sink import Session
+from orchestrator.apiserver.streaming.sink import KubeletSession
 from orchestrator.apiserver.streaming.upgraded import UPGRADE_REQUIRED, is_spdy
-from orchestrator.client.node import Finished
+from orchestrator.client.node import SessionFinished
 
 STDIN, STDOUT, STDERR, ERROR, RESIZE, CLOSE = 0, 1, 2, 3, 4, 255
 PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io", "channel.k8s.io", "base64.channel.k8s.io")
 MAX_MESSAGE_BYTES = 1024 * 1024
 
 
-async def stream_remote(
-    actor: Actor, request: web.BaseRequest, located: Located, kind: str, names: Mapping[str, str] = NAMES
+async def stream_remote_command(
+    actor: Actor, request: web.BaseRequest, located: PodLocation, kind: str, names: Mapping[str, str] = NAMES
 ) -> web.StreamResponse:
     """Forward input and output until the program ends or the client disconnects."""
     if is_spdy(request):
@@ -38,20 +38,20 @@ async def stream_remote(
     if request.headers.get("Upgrade", "").lower() != "websocket":
         raise errors.bad_request(UPGRADE_REQUIRED)
     assert located.node is not None
-    async with Session(actor) as session:
-        message = open_message(request, located, session, kind, names)
+    async with KubeletSession(actor) as session:
+        message = build_open_message(request, located, session, kind, names)
         socket = web.WebSocketResponse(protocols=PROTOCOLS, max_msg_size=MAX_MESSAGE_BYTES, timeout=2.0)
         await socket.prepare(request)
-        channels = Channels(socket)
+        channels = WebSocketChannels(socket)
         try:
             await session.open(located.node, message)
         except errors.StatusError as refused:
             # Clients take a refused upgrade for a server without WebSocket support, so accept it and report the error.
-            await channels.fail(refused.status)
+            await channels.send_status(refused.status)
             await socket.close()
             return socket
-        reader = asyncio.create_task(_read(socket, channels, session), name="remote input")
-        writer = asyncio.create_task(_write(channels, session), name="remote output")
+        reader = asyncio.create_task(_forward_input(socket, channels, session), name="remote input")
+        writer = asyncio.create_task(_forward_output(channels, session), name="remote output")
         try:
             await asyncio.wait((reader, writer), return_when=asyncio.FIRST_COMPLETED)
         finally:
@@ -62,7 +62,7 @@ async def stream_remote(
         return socket
 
 
-class Channels:
+class WebSocketChannels:
     """Encodes and decodes messages in the negotiated protocol."""
 
     def __init__(self, socket: web.WebSocketResponse) -> None:
@@ -76,7 +76,7 @@ class Channels:
         else:
             await self._socket.send_bytes(bytes((channel,)) + data)
 
-    def received(self, message: Any) -> tuple[int, bytes] | None:
+    def decode_message(self, message: Any) -> tuple[int, bytes] | None:
         """The channel and data of a message; None if it is empty."""
         if message.type is WSMsgType.TEXT:
             text: str = message.data
@@ -86,10 +86,10 @@ class Channels:
             return (int(text[0]) if text[0].isdigit() else ord(text[0])), data
         return (message.data[0], message.data[1:]) if message.data else None
 
-    async def finish(self, frame: Finished) -> None:
-        await self.fail(status_of(frame))
+    async def send_exit_status(self, frame: SessionFinished) -> None:
+        await self.send_status(build_exit_status(frame))
 
-    async def fail(self, status: Object) -> None:
+    async def send_status(self, status: Object) -> None:
         """Send the result on the error channel: a ``Status`` from v4 on, before that only the text of a failure."""
         if self.protocol.startswith("v"):
             await self.send(ERROR, orjson.dumps(status))
@@ -97,11 +97,11 @@ class Channels:
             await self.send(ERROR, str(status["message"]).encode())
 
 
-async def _read(socket: web.WebSocketResponse, channels: Channels, session: Session) -> None:
+async def _forward_input(socket: web.WebSocketResponse, channels: WebSocketChannels, session: KubeletSession) -> None:
     async for message in socket:
         if message.type not in (WSMsgType.BINARY, WSMsgType.TEXT):
             continue
-        received = channels.received(message)
+        received = channels.decode_message(message)
         if received is None:
             continue
         channel, data = received
@@ -114,7 +114,7 @@ async def _read(socket: web.WebSocketResponse, channels: Channels, session: Sess
             await session.end_input()
 
 
-async def _write(channels: Channels, session: Session) -> None:
-    while not isinstance(frame := await session.next(), Finished):
+async def _forward_output(channels: WebSocketChannels, session: KubeletSession) -> None:
+    while not isinstance(frame := await session.next_frame(), SessionFinished):
         await channels.send(frame.channel, frame.data)
-    await channels.finish(frame)
+    await channels.send_exit_status(frame)

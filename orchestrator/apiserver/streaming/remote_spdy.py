@@ -14,12 +14,19 @@ from aiohttp import web
 from actors import Actor
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.door_messages import Located
-from orchestrator.apiserver.streaming.program import NAMES, open_message, status_of
-from orchestrator.apiserver.streaming.sink import Session
-from orchestrator.apiserver.streaming.upgraded import Upgraded, chosen
-from orchestrator.client.node import Finished, OpenAttach, OpenExec
-from orchestrator.forwarding.spdy import Connection, Data, Pinged, SpdyError, StreamOpened, StreamReset
+from orchestrator.apiserver.door_messages import PodLocation
+from orchestrator.apiserver.streaming.program import NAMES, build_exit_status, build_open_message
+from orchestrator.apiserver.streaming.sink import KubeletSession
+from orchestrator.apiserver.streaming.upgraded import UpgradedConnection, negotiate_protocol
+from orchestrator.client.node import OpenAttach, OpenExec, SessionFinished
+from orchestrator.forwarding.spdy import (
+    DataReceived,
+    PingReceived,
+    SpdyConnection,
+    SpdyError,
+    StreamOpened,
+    StreamReset,
+)
 
 PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io", "v3.channel.k8s.io", "v2.channel.k8s.io", "channel.k8s.io")
 SIZED = PROTOCOLS[:3]
@@ -32,51 +39,51 @@ OUTPUTS = {1: "stdout", 2: "stderr"}
 
 
 async def stream_spdy(
-    actor: Actor, request: web.BaseRequest, located: Located, kind: str, names: Mapping[str, str] = NAMES
+    actor: Actor, request: web.BaseRequest, located: PodLocation, kind: str, names: Mapping[str, str] = NAMES
 ) -> web.StreamResponse:
     """Forward input and output until the program ends or the client disconnects."""
     assert located.node is not None
-    async with Session(actor) as session:
-        message = open_message(request, located, session, kind, names)
-        protocol = chosen(request, PROTOCOLS)
-        connection = await Upgraded.accept(request, protocol)
-        streams = Streams(connection, protocol)
+    async with KubeletSession(actor) as session:
+        message = build_open_message(request, located, session, kind, names)
+        protocol = negotiate_protocol(request, PROTOCOLS)
+        connection = await UpgradedConnection.accept(request, protocol)
+        streams = SpdyStreams(connection, protocol)
         try:
             async with asyncio.timeout(OPEN_SECONDS):
-                await streams.opened(wanted_streams(message, protocol))
+                await streams.wait_until_opened(expected_streams(message, protocol))
             try:
                 await session.open(located.node, message)
             except errors.StatusError as refused:
                 await streams.finish(refused.status)
             else:
-                await _serve(streams, session)
-        except (SpdyError, ValueError, ConnectionError, TimeoutError) as wrong:
-            actor.context.log.info("a client left exec or attach", reason=str(wrong))
+                await _relay_streams(streams, session)
+        except (SpdyError, ValueError, ConnectionError, TimeoutError) as error:
+            actor.context.log.info("a client left exec or attach", reason=str(error))
         finally:
             await connection.close()
         return connection.response
 
 
-def wanted_streams(message: OpenExec | OpenAttach, protocol: str) -> set[str]:
+def expected_streams(message: OpenExec | OpenAttach, protocol: str) -> set[str]:
     """The streams that the client opens. A terminal has no separate error output."""
-    asked = {"stdin": message.stdin, "stdout": message.stdout, "stderr": message.stderr and not message.tty}
+    requested = {"stdin": message.stdin, "stdout": message.stdout, "stderr": message.stderr and not message.tty}
     sized = message.tty and protocol in SIZED
-    return {"error", *(name for name, used in asked.items() if used), *(["resize"] if sized else [])}
+    return {"error", *(name for name, used in requested.items() if used), *(["resize"] if sized else [])}
 
 
-class Streams:
+class SpdyStreams:
     """The streams of one client by name."""
 
-    def __init__(self, connection: Upgraded, protocol: str) -> None:
+    def __init__(self, connection: UpgradedConnection, protocol: str) -> None:
         self._connection = connection
-        self._spdy = Connection()
+        self._spdy = SpdyConnection()
         self._with_status = protocol in WITH_STATUS
         self._numbers: dict[str, int] = {}
         self._names: dict[int, str] = {}
-        self._input = self._read()
+        self._input = self._read_stream_events()
         self._early: list[tuple[str, bytes, bool]] = []
 
-    async def opened(self, wanted: set[str]) -> None:
+    async def wait_until_opened(self, wanted: set[str]) -> None:
         """Wait until the client has opened these streams. What it sends meanwhile is kept."""
         async for event in self._input:
             if event[0]:
@@ -85,7 +92,7 @@ class Streams:
                 return
         raise ConnectionResetError("the client has closed the connection")
 
-    async def received(self) -> AsyncIterator[tuple[str, bytes, bool]]:
+    async def iter_input(self) -> AsyncIterator[tuple[str, bytes, bool]]:
         """Yields the client's input: the name of the stream, the data, and whether the stream has ended."""
         for event in self._early:
             yield event
@@ -93,28 +100,30 @@ class Streams:
             if event[0]:
                 yield event
 
-    async def _read(self) -> AsyncIterator[tuple[str, bytes, bool]]:
-        """Yields stream name, data and end flag, like ``received``. When a stream opens, it yields an empty name."""
-        async for data in self._connection.received():
+    async def _read_stream_events(self) -> AsyncIterator[tuple[str, bytes, bool]]:
+        """Yields stream name, data and end flag, like ``iter_input``. When a stream opens, it yields an empty name."""
+        async for data in self._connection.iter_received():
             for event in self._spdy.receive(data):
                 match event:
                     case StreamOpened():
-                        await self._connection.send_bytes(self._spdy.reply(event.stream))
+                        await self._connection.send_bytes(self._spdy.syn_reply_frame(event.stream))
                         name = event.headers.get("streamtype", "")
                         self._numbers[name], self._names[event.stream] = event.stream, name
                         yield "", b"", False
-                    case Data():
+                    case DataReceived():
                         if event.data:
-                            await self._connection.send_bytes(self._spdy.window(event.stream, len(event.data)))
+                            await self._connection.send_bytes(
+                                self._spdy.window_update_frame(event.stream, len(event.data))
+                            )
                         yield self._names.get(event.stream, ""), event.data, event.ended
                     case StreamReset():
                         yield self._names.get(event.stream, ""), b"", True
-                    case Pinged():
+                    case PingReceived():
                         await self._connection.send_bytes(event.frame)
 
     async def send(self, name: str, data: bytes, *, last: bool = False) -> None:
         if name in self._numbers:
-            await self._connection.send_bytes(self._spdy.data(self._numbers[name], data, last=last))
+            await self._connection.send_bytes(self._spdy.data_frame(self._numbers[name], data, last=last))
 
     async def finish(self, status: Object) -> None:
         """End all output, then send the result."""
@@ -127,10 +136,10 @@ class Streams:
             await self.send("error", str(status["message"]).encode() if failed else b"", last=True)
 
 
-async def _serve(streams: Streams, session: Session) -> None:
+async def _relay_streams(streams: SpdyStreams, session: KubeletSession) -> None:
     tasks = [
-        asyncio.create_task(_read(streams, session), name="remote input"),
-        asyncio.create_task(_write(streams, session), name="remote output"),
+        asyncio.create_task(_forward_input(streams, session), name="remote input"),
+        asyncio.create_task(_forward_output(streams, session), name="remote output"),
     ]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -142,8 +151,8 @@ async def _serve(streams: Streams, session: Session) -> None:
         task.result()
 
 
-async def _read(streams: Streams, session: Session) -> None:
-    async for name, data, ended in streams.received():
+async def _forward_input(streams: SpdyStreams, session: KubeletSession) -> None:
+    async for name, data, ended in streams.iter_input():
         if name == "stdin":
             if data:
                 await session.write(data)
@@ -154,7 +163,7 @@ async def _read(streams: Streams, session: Session) -> None:
             await session.resize(int(size.get("Width", 0)), int(size.get("Height", 0)))
 
 
-async def _write(streams: Streams, session: Session) -> None:
-    while not isinstance(frame := await session.next(), Finished):
+async def _forward_output(streams: SpdyStreams, session: KubeletSession) -> None:
+    while not isinstance(frame := await session.next_frame(), SessionFinished):
         await streams.send(OUTPUTS[frame.channel], frame.data)
-    await streams.finish(status_of(frame))
+    await streams.finish(build_exit_status(frame))

@@ -7,87 +7,91 @@ from urllib.parse import quote as url_quote
 from aiohttp import web
 
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.door_messages import FindBackend, Locate, Located
+from orchestrator.apiserver.door_messages import FindBackend, LocatePod, PodLocation
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
-from orchestrator.apiserver.http.paths import resource_path
+from orchestrator.apiserver.http.paths import parse_resource_path
 from orchestrator.apiserver.http.routing import ANY_METHOD, Access, Exchange, Route
 from orchestrator.apiserver.http.verbs import PROXIED
-from orchestrator.apiserver.http.visit import begin, start
+from orchestrator.apiserver.http.visit import audit_request_received, audit_response_started
 from orchestrator.apiserver.kubelets.paths import serve_kubelet
-from orchestrator.apiserver.streaming.forward import forward
+from orchestrator.apiserver.streaming.forward import forward_to_backend
 from orchestrator.apiserver.streaming.logs import stream_log
-from orchestrator.apiserver.streaming.ports import stream_ports
+from orchestrator.apiserver.streaming.ports import stream_port_forward
 from orchestrator.apiserver.streaming.program import connect_options
-from orchestrator.apiserver.streaming.remote import stream_remote
-from orchestrator.forwarding.headers import upgrade_of
+from orchestrator.apiserver.streaming.remote import stream_remote_command
+from orchestrator.forwarding.headers import upgrade_protocol
 
 
 async def serve_log(exchange: Exchange) -> web.StreamResponse:
-    with exchange.server.definitions.streams.held():
+    with exchange.server.definitions.streams.track():
         return await stream_log(exchange.server.actor, exchange.request, await _locate_container(exchange))
 
 
 async def serve_exec(exchange: Exchange) -> web.StreamResponse:
-    with exchange.server.definitions.streams.held():
-        return await stream_remote(exchange.server.actor, exchange.request, await _locate_container(exchange), "exec")
+    with exchange.server.definitions.streams.track():
+        return await stream_remote_command(
+            exchange.server.actor, exchange.request, await _locate_container(exchange), "exec"
+        )
 
 
 async def serve_attach(exchange: Exchange) -> web.StreamResponse:
-    with exchange.server.definitions.streams.held():
-        return await stream_remote(exchange.server.actor, exchange.request, await _locate_container(exchange), "attach")
+    with exchange.server.definitions.streams.track():
+        return await stream_remote_command(
+            exchange.server.actor, exchange.request, await _locate_container(exchange), "attach"
+        )
 
 
 async def serve_port_forward(exchange: Exchange) -> web.StreamResponse:
-    with exchange.server.definitions.streams.held():
-        return await stream_ports(exchange.server.actor, exchange.request, await _locate_container(exchange))
+    with exchange.server.definitions.streams.track():
+        return await stream_port_forward(exchange.server.actor, exchange.request, await _locate_container(exchange))
 
 
 async def serve_proxy(exchange: Exchange) -> web.StreamResponse:
     """Forward the request to a pod, a Service or a kubelet."""
-    with exchange.server.definitions.streams.held():
+    with exchange.server.definitions.streams.track():
         return await _forward_to_backend(exchange)
 
 
-async def _locate_container(exchange: Exchange) -> Located:
+async def _locate_container(exchange: Exchange) -> PodLocation:
     """Authorize the stream, find the pod's kubelet and container, and record the start in the audit log."""
     assert exchange.resource_path is not None
     request, api, target = exchange.request, exchange.server.api, exchange.resource_path.target
     verb = "create" if request.method == "POST" else "get"
     container = request.query.get("container", "")
-    begin(api)
+    audit_request_received(api)
     options = connect_options(request.query, target.subresource)
-    message = Locate(exchange.user, verb, target.namespace, target.name, target.subresource, container, options)
-    location: Located = await api.ask(message, REQUEST_SECONDS)
+    message = LocatePod(exchange.user, verb, target.namespace, target.name, target.subresource, container, options)
+    location: PodLocation = await api.ask(message, REQUEST_SECONDS)
     if location.status is not None:
         raise errors.from_status(location.status)
-    start(api, request.headers)
+    audit_response_started(api, request.headers)
     return location
 
 
 async def _forward_to_backend(exchange: Exchange) -> web.StreamResponse:
     assert exchange.resource_path is not None
     request, server, target = exchange.request, exchange.server, exchange.resource_path.target
-    path = resource_path(request.path)  # the backend's path must be percent-decoded only once
+    path = parse_resource_path(request.path)  # the backend's path must be percent-decoded only once
     if path is None:
         raise errors.method_not_served()
-    begin(server.api)
+    audit_request_received(server.api)
     message = FindBackend(
         exchange.user, PROXIED[request.method], target.resource, target.namespace, target.name, path.rest
     )
     backend = await server.api.ask(message, REQUEST_SECONDS)
     if backend.status is not None:
         raise errors.from_status(backend.status)
-    start(server.api, request.headers)
+    audit_response_started(server.api, request.headers)
     namespace = f"/namespaces/{target.namespace}" if target.namespace else ""
     prefix = f"/api/v1{namespace}/{target.resource}/{target.name}/proxy"
-    if not path.rest and request.method in ("GET", "HEAD") and not upgrade_of(request.headers):
+    if not path.rest and request.method in ("GET", "HEAD") and not upgrade_protocol(request.headers):
         # Relative links of a page need the trailing slash.
         query = request.rel_url.raw_query_string
         location = f"{url_quote(prefix)}/{'?' if query else ''}{query}"
         return web.Response(status=301, headers={"Location": location})
     if backend.node:
         return await serve_kubelet(server.actor, server.api, request, backend, path.rest)
-    return await forward(server.actor, request, backend, prefix, path.rest)
+    return await forward_to_backend(server.actor, request, backend, prefix, path.rest)
 
 
 POD_PATH = "/api/v1/namespaces/{namespace}/pods/{name}"

@@ -12,18 +12,18 @@ from orchestrator.client.node import (
     MAX_FRAME_BYTES,
     OUTPUT_CREDIT,
     Credit,
-    Finished,
     Hangup,
     Input,
     InputEnd,
     OpenAttach,
-    Opened,
     OpenExec,
     OpenLog,
     OpenPort,
     Output,
     Resize,
+    SessionFinished,
     SessionInput,
+    SessionOpened,
     SessionOutput,
 )
 from orchestrator.client.node_images import LoadImages
@@ -34,13 +34,13 @@ MAILBOX_FRAMES = OUTPUT_CREDIT * 2
 Open = OpenLog | OpenExec | OpenAttach | OpenPort
 
 
-class Follow(Ask[None], wire_name="orchestrator.apiserver.streaming.sink.Follow"):
+class MonitorSession(Ask[None], wire_name="orchestrator.apiserver.streaming.sink.Follow"):
     """Monitor this session's actor and end with it."""
 
     session: Ref[SessionInput]
 
 
-class _Gone(Tell, wire_name="orchestrator.apiserver.streaming.sink._Gone"):
+class _SessionEnded(Tell, wire_name="orchestrator.apiserver.streaming.sink._Gone"):
     """The session's actor ended, and all its messages have been processed."""
 
 
@@ -48,48 +48,48 @@ class SessionSink(Actor):
     """Puts received frames into a queue. The granted credit bounds its length."""
 
     def __init__(
-        self, frames: asyncio.Queue[Output | Finished], credit: asyncio.Semaphore, ended: asyncio.Event
+        self, frames: asyncio.Queue[Output | SessionFinished], credit: asyncio.Semaphore, ended: asyncio.Event
     ) -> None:
         self._frames = frames
         self._credit = credit
         self._ended = ended
 
-    async def receive(self, message: SessionOutput | Follow | Down | _Gone) -> Any:
+    async def receive(self, message: SessionOutput | MonitorSession | Down | _SessionEnded) -> Any:
         match message:
             case Output():
                 self._frames.put_nowait(message)
-            case Finished():
+            case SessionFinished():
                 self._ended.set()
                 self._frames.put_nowait(message)
             case Credit(frames=frames):
                 for _ in range(frames):
                     self._credit.release()
-            case Follow(session=session):
+            case MonitorSession(session=session):
                 self.context.watch(session)
             case Down():
                 self._ended.set()
                 # Signals overtake messages, so the session's last output may still be in the mailbox.
-                self.context.ref.tell_nowait(_Gone())
-            case _Gone():
-                self._frames.put_nowait(Finished(None, "the session's node went away"))
+                self.context.ref.tell_nowait(_SessionEnded())
+            case _SessionEnded():
+                self._frames.put_nowait(SessionFinished(None, "the session's node went away"))
             case _:
                 assert_never(message)
         return None
 
 
-class Session:
+class KubeletSession:
     """A session with a kubelet, to be used with ``async with``; leaving the block closes it."""
 
     def __init__(self, actor: Actor) -> None:
         self._actor = actor
-        self.frames: asyncio.Queue[Output | Finished] = asyncio.Queue()
+        self.frames: asyncio.Queue[Output | SessionFinished] = asyncio.Queue()
         self._credit = asyncio.Semaphore(INPUT_CREDIT)
-        self._taken = 0
+        self._consumed_frames = 0
         self._ended = asyncio.Event()
-        self._sink: Ref[Follow | SessionOutput] | None = None
+        self._sink: Ref[MonitorSession | SessionOutput] | None = None
         self._session: Ref[SessionInput] | None = None
 
-    async def __aenter__(self) -> Session:
+    async def __aenter__(self) -> KubeletSession:
         context = self._actor.context
         mailbox = Mailbox(MAILBOX_FRAMES)
         self._sink = await context.spawn(
@@ -104,33 +104,33 @@ class Session:
             await self._actor.context.stop_child(self._sink)
 
     @property
-    def sink(self) -> Ref[Follow | SessionOutput]:
+    def sink(self) -> Ref[MonitorSession | SessionOutput]:
         assert self._sink is not None
         return self._sink
 
     async def open(self, node: Ref[NodeRequest], message: Open | LoadImages) -> None:
         """Open the session. Raises ``StatusError`` if the kubelet refuses or does not answer."""
         try:
-            opened: Opened = await node.ask(message, OPEN_SECONDS)
+            opened: SessionOpened = await node.ask(message, OPEN_SECONDS)
         except Refused as refused:
-            raise refusal(refused) from refused
-        except (AskTimeout, Down, MailboxFull) as gone:
-            raise errors.service_unavailable(f"the pod's kubelet does not answer: {gone}") from gone
+            raise translate_kubelet_error(refused) from refused
+        except (AskTimeout, Down, MailboxFull) as error:
+            raise errors.service_unavailable(f"the pod's kubelet does not answer: {error}") from error
         self._session = opened.session
         # Awaited, because a short session may end, and stop the sink, before a message is received.
-        await self.sink.ask(Follow(opened.session), OPEN_SECONDS)
+        await self.sink.ask(MonitorSession(opened.session), OPEN_SECONDS)
 
-    async def next(self) -> Output | Finished:
+    async def next_frame(self) -> Output | SessionFinished:
         """The next frame of output. While the session runs, the sender's credit is renewed whenever half of it is
         used."""
         frame = await self.frames.get()
-        if isinstance(frame, Finished):
+        if isinstance(frame, SessionFinished):
             self._session = None
         elif self._session is not None and not self._ended.is_set():
-            self._taken += 1
-            if self._taken >= OUTPUT_CREDIT // 2:
-                self._session.tell_nowait(Credit(self._taken))
-                self._taken = 0
+            self._consumed_frames += 1
+            if self._consumed_frames >= OUTPUT_CREDIT // 2:
+                self._session.tell_nowait(Credit(self._consumed_frames))
+                self._consumed_frames = 0
         return frame
 
     async def write(self, data: bytes) -> None:
@@ -150,7 +150,7 @@ class Session:
             await self._session.tell(Resize(columns, rows))
 
 
-def refusal(refused: Refused) -> errors.StatusError:
+def translate_kubelet_error(refused: Refused) -> errors.StatusError:
     match refused.code:
         case "not-found":
             return errors.status(404, "NotFound", refused.message)

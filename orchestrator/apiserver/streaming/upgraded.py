@@ -8,8 +8,8 @@ from typing import Any, Self, cast
 from aiohttp import web
 
 from orchestrator.apimachinery import errors
-from orchestrator.forwarding.headers import upgrade_of
-from orchestrator.forwarding.switched import BUFFER_BYTES, Early, Taken
+from orchestrator.forwarding.headers import upgrade_protocol
+from orchestrator.forwarding.switched import BUFFER_BYTES, EarlyDataCollector, HijackedConnection
 
 SPDY = "SPDY/3.1"
 UPGRADE_REQUIRED = "Upgrade request required: this server speaks WebSocket and SPDY/3.1"
@@ -18,27 +18,27 @@ VERSIONS = "X-Stream-Protocol-Version"
 
 
 def is_spdy(request: web.BaseRequest) -> bool:
-    return upgrade_of(request.headers).upper() == SPDY
+    return upgrade_protocol(request.headers).upper() == SPDY
 
 
-def chosen(request: web.BaseRequest, known: tuple[str, ...]) -> str:
-    """The first of the client's protocols that is ``known``; a client that names none speaks the last one.
+def negotiate_protocol(request: web.BaseRequest, supported: tuple[str, ...]) -> str:
+    """The first of the client's protocols that is ``supported``; a client that names none speaks the last one.
 
     Raises Forbidden if there is none, as upstream.
     """
     offered = [name.strip() for line in request.headers.getall(VERSIONS, []) for name in line.split(",")]
     if not offered:
-        return known[-1]
+        return supported[-1]
     for name in offered:
-        if name in known:
+        if name in supported:
             return name
     raise errors.status(403, "Forbidden", f"unable to upgrade: unable to negotiate protocol: client supports {offered}")
 
 
-class Upgraded:
+class UpgradedConnection:
     """The upgraded connection. It provides the WebSocket methods that are used to send frames."""
 
-    def __init__(self, response: web.StreamResponse, taken: Taken, early: bytes) -> None:
+    def __init__(self, response: web.StreamResponse, taken: HijackedConnection, early: bytes) -> None:
         self.response = response
         self._taken = taken
         self._early = early
@@ -50,17 +50,17 @@ class Upgraded:
         response = web.StreamResponse(status=101, reason="Switching Protocols", headers=headers)
         response.force_close()
         await response.prepare(request)
-        early, protocol_of_http = Early(), cast(Any, request.protocol)
+        early, protocol_of_http = EarlyDataCollector(), cast(Any, request.protocol)
         protocol_of_http.set_parser(early)  # ``early`` receives the bytes that aiohttp has already read
         if request.transport is None:
             raise ConnectionResetError("the client has closed the connection")
-        return cls(response, Taken(request.transport, protocol_of_http), bytes(early.data))
+        return cls(response, HijackedConnection(request.transport, protocol_of_http), bytes(early.data))
 
     @property
     def closed(self) -> bool:
         return self._taken.writer.is_closing()
 
-    async def received(self) -> AsyncIterator[bytes]:
+    async def iter_received(self) -> AsyncIterator[bytes]:
         """The bytes of the client until it closes the connection."""
         if self._early:
             yield self._early
@@ -68,10 +68,10 @@ class Upgraded:
             yield data
 
     async def send_bytes(self, data: bytes) -> None:
-        """Raises ConnectionError if the client has gone."""
+        """Send bytes to the client. Raises ConnectionError if the client has gone."""
         self._taken.writer.write(data)
         await self._taken.writer.drain()
 
     async def close(self) -> None:
         """Close the connection once everything is sent."""
-        self._taken.give_back()
+        self._taken.restore_and_close()

@@ -1,8 +1,8 @@
 """Fast functions for the two most frequent request bodies of equal writes. They give the same result as
-``pieces.take_out`` in a third of the time.
+``pieces.extract_placeholders`` in a third of the time.
 
-The structs here declare the fields that hold per-object strings (``Alike.texts``); all other fields stay unchanged. A
-body that has other fields, or lacks such a string, is left to ``take_out``.
+The structs here declare the fields that hold per-object strings (``TemplateSpec.texts``); all other fields stay
+unchanged. A body that has other fields, or lacks such a string, is left to ``extract_placeholders``.
 """
 
 from __future__ import annotations
@@ -12,10 +12,11 @@ from collections.abc import Callable
 import msgspec
 from msgspec import UNSET, Raw, UnsetType
 
-Reader = Callable[[bytes], tuple[bytes, list[str]] | None]
-"""Splits a body into the part that equal writes share, and its per-object strings in the order of ``Alike.texts``."""
+BodySplitter = Callable[[bytes], tuple[bytes, list[str]] | None]
+"""Splits a body into the part that equal writes share, and its per-object strings in the order of
+``TemplateSpec.texts``."""
 Other = Raw | UnsetType
-OWN = 2
+METADATA_STRING_COUNT = 2
 """The number of per-object strings of a status patch that precede those in the status: uid and resourceVersion."""
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -96,44 +97,46 @@ class _Status(_Fields):
     qosClass: Other = UNSET
 
 
-class _Report(_Fields):
+class _StatusPatch(_Fields):
     metadata: _Pod
     status: _Status
 
 
-_binding = msgspec.msgpack.Decoder(_Binding).decode
-_report = msgspec.msgpack.Decoder(_Report).decode
-_status = msgspec.msgpack.Decoder(_Status).decode
+_decode_binding = msgspec.msgpack.Decoder(_Binding).decode
+_decode_status_patch = msgspec.msgpack.Decoder(_StatusPatch).decode
+_decode_status = msgspec.msgpack.Decoder(_Status).decode
 _ADDRESSES = _encode("podIPs")
 
 
-def binding(body: bytes) -> tuple[bytes, list[str]] | None:
-    """The binding with pod name, pod uid and node name blanked, and these three values. None: use ``take_out``."""
+def split_binding(body: bytes) -> tuple[bytes, list[str]] | None:
+    """The binding with pod name, pod uid and node name blanked, and these three values. None: use
+    ``extract_placeholders``."""
     try:
-        found = _binding(body)
+        decoded = _decode_binding(body)
     except msgspec.ValidationError:
         return None
-    pod, node = found.metadata, found.target
-    texts = [pod.name, pod.uid, node.name]
+    pod, node = decoded.metadata, decoded.target
+    placeholders = [pod.name, pod.uid, node.name]
     pod.name = pod.uid = node.name = ""
-    return None if "" in texts else (_encode(found), texts)
+    return None if "" in placeholders else (_encode(decoded), placeholders)
 
 
-def report(body: bytes) -> tuple[bytes, list[str]] | None:
-    """A kubelet's pod status patch with its per-object strings blanked, and those strings. None: use ``take_out``."""
+def split_status_patch(body: bytes) -> tuple[bytes, list[str]] | None:
+    """A kubelet's pod status patch with its per-object strings blanked, and those strings. None: use
+    ``extract_placeholders``."""
     try:
-        found = _report(body)
+        decoded = _decode_status_patch(body)
     except msgspec.ValidationError:
         return None
-    pod, texts = found.metadata, _take_out(found.status)
-    if texts is None or not pod.uid or not pod.resourceVersion:
+    pod, placeholders = decoded.metadata, _extract_placeholders(decoded.status)
+    if placeholders is None or not pod.uid or not pod.resourceVersion:
         return None
-    texts[:0] = pod.uid, pod.resourceVersion
+    placeholders[:0] = pod.uid, pod.resourceVersion
     pod.uid = pod.resourceVersion = ""
-    return _encode(found), texts
+    return _encode(decoded), placeholders
 
 
-def repeated(status: bytes, texts: list[str]) -> tuple[bytes, list[str]] | None:
+def split_current_status(status: bytes, placeholders: list[str]) -> tuple[bytes, list[str]] | None:
     """Returns the pod's current status without the per-object strings that the patch repeats, and the pod's addresses.
 
     Returns None if the patch changes one of these strings.
@@ -141,24 +144,27 @@ def repeated(status: bytes, texts: list[str]) -> tuple[bytes, list[str]] | None:
     if _ADDRESSES not in status:
         return None  # the status has no addresses yet
     try:
-        found = _status(status)
+        decoded = _decode_status(status)
     except msgspec.ValidationError:
         return None
-    addresses = [one.ip for one in found.podIPs]
-    held = _take_out(found)
-    if held is None or len(held) != len(texts) - OWN:
+    addresses = [address.ip for address in decoded.podIPs]
+    current_values = _extract_placeholders(decoded)
+    if current_values is None or len(current_values) != len(placeholders) - METADATA_STRING_COUNT:
         return None
-    same = all(had in ("", has) for had, has in zip(held, texts[OWN:], strict=True))
-    return (_encode(found), addresses) if same else None
+    same = all(
+        current in ("", patched)
+        for current, patched in zip(current_values, placeholders[METADATA_STRING_COUNT:], strict=True)
+    )
+    return (_encode(decoded), addresses) if same else None
 
 
-def _take_out(status: _Status) -> list[str] | None:
+def _extract_placeholders(status: _Status) -> list[str] | None:
     """Blank the addresses and container IDs in a status, and return them. Returns None if one of them is empty; only a
     container ID may be absent."""
     containers = status.containerStatuses
-    texts = [status.hostIP, *[one.ip for one in status.hostIPs]]
-    texts += [status.podIP, *[one.ip for one in status.podIPs], *[one.containerID for one in containers]]
-    if "" in texts:
+    placeholders = [status.hostIP, *[entry.ip for entry in status.hostIPs]]
+    placeholders += [status.podIP, *[entry.ip for entry in status.podIPs], *[entry.containerID for entry in containers]]
+    if "" in placeholders:
         return None
     status.hostIP = status.podIP = ""
     for address in (*status.hostIPs, *status.podIPs):
@@ -167,10 +173,10 @@ def _take_out(status: _Status) -> list[str] | None:
         container.containerID = ""
         ended = UNSET if container.state is UNSET else container.state.terminated
         if ended is UNSET or ended.containerID is UNSET:
-            texts.append("")
+            placeholders.append("")
         elif ended.containerID:
-            texts.append(ended.containerID)
+            placeholders.append(ended.containerID)
             ended.containerID = ""
         else:
             return None
-    return texts
+    return placeholders

@@ -11,7 +11,7 @@ from orchestrator.apiserver.writes import bodies
 from orchestrator.store.protocol import Value
 
 
-class Marks(msgspec.Struct):
+class MetadataFields(msgspec.Struct):
     """The fields of the current metadata that decide whether a template may be used."""
 
     uid: str = ""
@@ -20,7 +20,7 @@ class Marks(msgspec.Struct):
     labels: msgspec.Raw = msgspec.Raw(b"")
 
 
-class Alike(msgspec.Struct, frozen=True, eq=False):
+class TemplateSpec(msgspec.Struct, frozen=True, eq=False):
     """What differs between equal writes of one kind."""
 
     texts: tuple[str, ...] = ()
@@ -42,18 +42,19 @@ class Alike(msgspec.Struct, frozen=True, eq=False):
     """Whether the labels of the request are added to those of the current object."""
     looks_at_spec: bool = False
     """Whether the result depends on the current spec."""
-    allows: Callable[[Call, Value | None, Marks, list[str]], bool] = lambda call, current, marks, texts: True
+    allows: Callable[[Call, Value | None, MetadataFields, list[str]], bool] = lambda call, current, marks, texts: True
     """Whether the request's preconditions hold, such as a matching uid. The arguments are the request, the current
-    object and its ``Marks``, and the strings at ``texts`` followed by the strings at ``kept``."""
-    read: bodies.Reader = lambda body: None
-    """A faster function that takes ``texts`` out of common bodies. If it returns None, ``take_out`` is used."""
+    object and its ``MetadataFields``, and the strings at ``texts`` followed by the strings at ``kept``."""
+    read: bodies.BodySplitter = lambda body: None
+    """A faster function that takes ``texts`` out of common bodies. If it returns None, ``extract_placeholders`` is
+    used."""
     repeated: Callable[[bytes, list[str]], tuple[bytes, list[str]] | None] = lambda status, texts: None
     """Removes from the current status the per-object strings that the request repeats. Returns the remaining status,
     and the removed strings that occur in managed fields. If it returns None, writes are equal only if their objects
     have identical statuses."""
 
 
-class Seen(msgspec.Struct, frozen=True, eq=False):
+class CacheKey(msgspec.Struct, frozen=True, eq=False):
     """The cache key and the per-object strings of one write."""
 
     key: Hashable

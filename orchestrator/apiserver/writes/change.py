@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.encoded import Encoded, Object, encode, encode_part
+from orchestrator.apimachinery.encoded import EncodedObject, Object, encode, encode_part
 from orchestrator.apiserver.objects import index_fields, rules_of
 from orchestrator.apiserver.storage import encoded_of
-from orchestrator.apiserver.writes.sameness import same_but_times
-from orchestrator.apiserver.writes.write import Write, changed_parts
+from orchestrator.apiserver.writes.sameness import is_equal_ignoring_times
+from orchestrator.apiserver.writes.write import Write, diff_parts
 from orchestrator.store.protocol import Change, Value
 
 
-def set_change(write: Write) -> None:
-    """What the store has to do: put the object, delete it when its last finalizer is gone, or nothing."""
-    new, old, current, stored = write.new, write.old, write.current, write.plan.stored
+def set_store_change(write: Write) -> None:
+    """Decide what the store has to do: put the object, delete it when its last finalizer is gone, or nothing."""
+    new, old, current, stored_resource = write.new, write.old, write.current, write.plan.stored
     assert new is not None
     if old is None or current is None:
         version = new["metadata"].get("resourceVersion")
@@ -23,16 +23,16 @@ def set_change(write: Write) -> None:
         if current is not None:
             raise errors.already_exists(write.resource.group, write.resource.plural, new["metadata"]["name"])
         write.result = encode(new)
-        write.change = Change(write.key, write.result.parts(), 0, index_fields(stored, new))
-    elif is_released(new):
+        write.change = Change(write.key, write.result.parts(), 0, index_fields(stored_resource, new))
+    elif is_ready_for_removal(new):
         write.result = encoded_of(current) if write.call.subresource else encode(new)
         write.change = Change(current.key, None, current.mod_revision)
-    elif same_but_times(new, old):
+    elif is_equal_ignoring_times(new, old):
         write.result = encoded_of(current)
     else:
-        write.result = made = _encoded_over(new, old, current)
-        fields = _fields(write, stored, new)
-        write.change = Change(current.key, changed_parts(made, current), current.mod_revision, fields)
+        write.result = encoded = _encode_reusing_spec(new, old, current)
+        fields = _compute_indexed_fields(write, stored_resource, new)
+        write.change = Change(current.key, diff_parts(encoded, current), current.mod_revision, fields)
 
 
 def _is_revision(text: str) -> bool:
@@ -41,23 +41,25 @@ def _is_revision(text: str) -> bool:
     return digits.isascii() and digits.isdecimal() and len(digits) <= 20 and int(digits) < 1 << 64
 
 
-def _fields(write: Write, stored: Resource, new: Object) -> dict[str, str] | None:
+def _compute_indexed_fields(write: Write, stored_resource: Resource, new: Object) -> dict[str, str] | None:
     """The fields that the store indexes. None keeps the current values, for a status write that changes none of
     them."""
-    if write.call.subresource == "status" and not any(name.startswith("status.") for name in rules_of(stored).index):
+    if write.call.subresource == "status" and not any(
+        name.startswith("status.") for name in rules_of(stored_resource).index
+    ):
         return None
-    return index_fields(stored, new)
+    return index_fields(stored_resource, new)
 
 
-def _encoded_over(new: Object, old: Object, current: Value) -> Encoded:
+def _encode_reusing_spec(new: Object, old: Object, current: Value) -> EncodedObject:
     """Encode ``new``. If its fields other than metadata and status are shared with ``old``, their bytes are reused."""
     if any(new.get(key) is not old.get(key) for key in new.keys() | old.keys() if key not in ("metadata", "status")):
         return encode(new)
     metadata = {key: value for key, value in new["metadata"].items() if key != "resourceVersion"}
-    return Encoded(encode_part(metadata), encode_part(new.get("status")), current.parts[2])
+    return EncodedObject(encode_part(metadata), encode_part(new.get("status")), current.parts[2])
 
 
-def is_released(obj: Object) -> bool:
+def is_ready_for_removal(obj: Object) -> bool:
     """Whether the object is marked as deleted, its grace period is over, and no finalizer keeps it."""
     metadata = obj["metadata"]
     if not metadata.get("deletionTimestamp") or metadata.get("finalizers"):

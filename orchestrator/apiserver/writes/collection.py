@@ -8,36 +8,36 @@ import msgspec
 
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
-from orchestrator.apimachinery.encoded import Encoded, Object
-from orchestrator.apiserver.call import Call, answer
+from orchestrator.apimachinery.encoded import EncodedObject, Object
+from orchestrator.apiserver.call import Call, body_response
 from orchestrator.apiserver.keys import split_key
-from orchestrator.apiserver.reads.list import check_match
-from orchestrator.apiserver.reads.selection import selection
-from orchestrator.apiserver.storage import Storage, encoded_of
-from orchestrator.apiserver.versions import form_of
+from orchestrator.apiserver.reads.list import validate_list_options
+from orchestrator.apiserver.reads.selection import parse_selectors
+from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.versions import get_conversion
 from orchestrator.apiserver.writes.delete import warn_of_orphans
-from orchestrator.apiserver.writes.delete_options import delete_options
+from orchestrator.apiserver.writes.delete_options import parse_delete_options
 from orchestrator.client.protocol import Options, Response, Verb
 
 SubmitAll = Callable[[Sequence[Call]], Awaitable[list[Response]]]
-"""``Requests.submit_all``."""
+"""``RequestDispatcher.submit_all``."""
 
 
-async def delete_collection(storage: Storage, submit: SubmitAll, call: Call) -> Response:
-    """Answers with the list of the deleted objects."""
-    check_match(call)
-    chosen = selection(call.resource, call.options)
-    options = delete_options(call)
+async def delete_collection(storage: StoreClient, submit: SubmitAll, call: Call) -> Response:
+    """Delete every object that the request selects, and respond with the list of the deleted objects."""
+    validate_list_options(call)
+    selector = parse_selectors(call.resource, call.options)
+    options = parse_delete_options(call)
     warn_of_orphans(call, options)
-    reply = await storage.range(call.prefix, limit=call.options.limit, fields=chosen.indexed)
+    reply = await storage.range(call.prefix, limit=call.options.limit, fields=selector.indexed)
     deletes: list[Call] = []
-    found: list[Encoded] = []
+    matched_objects: list[EncodedObject] = []
     for value in reply.values:
         encoded = encoded_of(value)
         namespace, name = split_key(value.key)[2:]
-        if (not chosen.name or chosen.name == name) and chosen.matches(encoded):
-            deletes.append(_delete_of(call, namespace, name, options))
-            found.append(encoded)
+        if (not selector.name or selector.name == name) and selector.matches(encoded):
+            deletes.append(_build_delete_call(call, namespace, name, options))
+            matched_objects.append(encoded)
     for response in await submit(deletes):
         if response.code >= 400 and response.code != 404:
             return response
@@ -46,22 +46,22 @@ async def delete_collection(storage: Storage, submit: SubmitAll, call: Call) -> 
         "kind": resource.list_kind,
         "apiVersion": resource.api_version,
         "metadata": {"resourceVersion": str(reply.revision)},
-        "items": [_item(encoded, resource) for encoded in found],
+        "items": [_decode_list_item(encoded, resource) for encoded in matched_objects],
     }
-    return answer(body, 200, call.warnings)
+    return body_response(body, 200, call.warnings)
 
 
-def _delete_of(call: Call, namespace: str, name: str, options: Options) -> Call:
+def _build_delete_call(call: Call, namespace: str, name: str, options: Options) -> Call:
     request = call.request
     target = msgspec.structs.replace(request.target, namespace=namespace, name=name)
-    one = msgspec.structs.replace(request, verb=Verb.DELETE, target=target, options=options, body=b"")
-    return Call(call.identity, one, call.resource, call.now)
+    delete_request = msgspec.structs.replace(request, verb=Verb.DELETE, target=target, options=options, body=b"")
+    return Call(call.identity, delete_request, call.resource, call.now)
 
 
-def _item(encoded: Encoded, resource: Resource) -> Object:
+def _decode_list_item(encoded: EncodedObject, resource: Resource) -> Object:
     """A stored object in the requested version. Only the items of custom kinds have a kind and an apiVersion."""
     obj = encoded.decode()
-    if (form := form_of(resource)) is not None:
+    if (form := get_conversion(resource)) is not None:
         obj = form.read(obj)
     if not isinstance(resource, CustomResource):
         obj.pop("kind", None)

@@ -2,25 +2,25 @@
 
 from __future__ import annotations
 
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.call import Call
-from orchestrator.apiserver.managed import own_by_update
-from orchestrator.apiserver.objects import SYSTEM_METADATA, decode_object, settle_name
+from orchestrator.apiserver.managed import track_update_ownership
+from orchestrator.apiserver.objects import SYSTEM_METADATA, decode_object, set_name_from_path
 
 
-def create(call: Call, old: Object | None, kinds: Catalog) -> Object:
+def build_new_object(call: Call, old: Object | None, kinds: ResourceCatalog) -> Object:
     """The new object from the request body. Only the commit detects whether the object exists already."""
-    obj = decode_object(kinds, call, call.body())
-    settle_name(call, obj["metadata"])
-    return owned(call, obj, kinds)
+    obj = decode_object(kinds, call, call.decode_body())
+    set_name_from_path(call, obj["metadata"])
+    return assign_field_ownership(call, obj, kinds)
 
 
-def owned(call: Call, obj: Object, kinds: Catalog) -> Object:
-    """``obj`` without what only the server sets, its fields owned by the caller."""
+def assign_field_ownership(call: Call, obj: Object, kinds: ResourceCatalog) -> Object:
+    """Remove from ``obj`` what only the server sets, and make the caller the owner of its fields."""
     metadata = obj["metadata"]
     for key in SYSTEM_METADATA:
         metadata.pop(key, None)
     metadata.pop("managedFields", None)
-    own_by_update(kinds, call, None, obj)
+    track_update_ownership(kinds, call, None, obj)
     return obj

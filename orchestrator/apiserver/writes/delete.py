@@ -4,27 +4,28 @@ from __future__ import annotations
 
 import msgspec
 
-from orchestrator.api.custom.catalog import Catalog, is_established
+from orchestrator.api.custom.catalog import ResourceCatalog, is_established
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.encoded import Encoded, Object, encode, encode_part
+from orchestrator.apimachinery.encoded import EncodedObject, Object, encode, encode_part
 from orchestrator.apimachinery.meta import parse_time, rfc3339
-from orchestrator.apiserver.call import Call, answer
+from orchestrator.apiserver.call import Call, body_response
 from orchestrator.apiserver.storage import encoded_of
-from orchestrator.apiserver.writes.delete_options import FOREGROUND, ORPHAN, PROPAGATION
-from orchestrator.apiserver.writes.validation import EVENTS
-from orchestrator.apiserver.writes.write import Write, changed_parts
-from orchestrator.client.protocol import Options, Response, Want
+from orchestrator.apiserver.writes.delete_options import FINALIZER_BY_POLICY, FOREGROUND, ORPHAN
+from orchestrator.apiserver.writes.validation import EVENTS_GROUP
+from orchestrator.apiserver.writes.write import Write, diff_parts
+from orchestrator.client.protocol import Options, Response, ResponseDetail
 from orchestrator.store.protocol import Change, Value
 
 DEFAULT_POD_GRACE_SECONDS = 30
 
-CLEANUP = "customresourcecleanup.apiextensions.k8s.io"
+CRD_CLEANUP_FINALIZER = "customresourcecleanup.apiextensions.k8s.io"
 """The finalizer that keeps a CustomResourceDefinition until its objects are deleted."""
 
 
-def delete(write: Write, kinds: Catalog) -> None:
-    """Plan the deletion. It uses only the fields that ``Known.glance`` decodes. Raises NotFound, Conflict."""
+def plan_deletion(write: Write, kinds: ResourceCatalog) -> None:
+    """Plan the deletion. It uses only the fields that ``LastValueCache.decode_partially`` decodes. Raises NotFound,
+    Conflict."""
     options = write.call.options
     warn_of_orphans(write.call, options)
     if write.old is None:
@@ -40,35 +41,38 @@ def delete(write: Write, kinds: Catalog) -> None:
 
 def warn_of_orphans(call: Call, options: Options) -> None:
     if call.resource.plural == "jobs" and call.resource.group == "batch" and not options.propagation_policy:
-        call.warnings.append(PRESERVED)
+        call.warnings.append(ORPHANED_PODS_WARNING)
 
 
 def check_preconditions(call: Call, options: Options, obj: Object) -> None:
     metadata = obj["metadata"]
     uid, revision = options.precondition_uid, options.precondition_resource_version
     if uid and uid != metadata.get("uid"):
-        guess = "deleted and then recreated"
-        raise _unmet(call, metadata["name"], "UID", (uid, metadata.get("uid", "")), guess)
+        likely_cause = "deleted and then recreated"
+        raise _build_precondition_error(call, metadata["name"], "UID", (uid, metadata.get("uid", "")), likely_cause)
     if revision and revision != metadata.get("resourceVersion"):
         versions = revision, metadata.get("resourceVersion", "")
-        raise _unmet(call, metadata["name"], "ResourceVersion", versions, "modified")
+        raise _build_precondition_error(call, metadata["name"], "ResourceVersion", versions, "modified")
 
 
-def _unmet(call: Call, name: str, field: str, values: tuple[str, str], guess: str) -> errors.StatusError:
+def _build_precondition_error(
+    call: Call, name: str, field: str, values: tuple[str, str], likely_cause: str
+) -> errors.StatusError:
     """The conflict of a precondition. ``values`` are the wanted and the stored value of ``field``."""
-    resource, (wanted, found) = call.resource, values
+    resource, (expected, actual) = call.resource, values
     if resource.kind == "Namespace" and not resource.group:
-        why = f"Precondition failed: {field} in precondition: {wanted}, {field} in object meta: {found}"
-        return errors.conflict("", resource.plural, name, why)
-    why = (
-        f"the {field} in the precondition ({wanted}) does not match the {field} in record ({found}). "
-        f"The object might have been {guess}"
+        message = f"Precondition failed: {field} in precondition: {expected}, {field} in object meta: {actual}"
+        return errors.conflict("", resource.plural, name, message)
+    message = (
+        f"the {field} in the precondition ({expected}) does not match the {field} in record ({actual}). "
+        f"The object might have been {likely_cause}"
     )
-    return errors.conflict("" if resource.group == EVENTS else resource.group, resource.kind, name, why)
+    return errors.conflict("" if resource.group == EVENTS_GROUP else resource.group, resource.kind, name, message)
 
 
-def _built_in_kind(call: Call) -> str:
-    """Empty for a custom kind, which may have the name of a built-in one, such as Service."""
+def _get_built_in_kind(call: Call) -> str:
+    """Return the kind of the request, or "" for a custom kind, which may have the name of a built-in kind such as
+    Service."""
     return "" if isinstance(call.resource, CustomResource) else call.resource.kind
 
 
@@ -77,68 +81,68 @@ def _mark_or_remove(write: Write, obj: Object) -> None:
     assert current is not None
     metadata = dict(obj["metadata"])
     marked = obj | {"metadata": metadata}
-    kind = _built_in_kind(call)
+    kind = _get_built_in_kind(call)
     policy = "" if kind == "Event" else options.propagation_policy  # An Event has no dependents.
-    if not policy and kind in ORPHANING and not metadata.get("finalizers"):
+    if not policy and kind in ORPHANING_KINDS and not metadata.get("finalizers"):
         policy = "Orphan"
-    finalizers = finalizers_after(metadata.get("finalizers") or [], policy)
-    if kind == "CustomResourceDefinition" and is_established(obj) and CLEANUP not in finalizers:
-        finalizers = [*finalizers, CLEANUP]
+    finalizers = adjust_finalizers(metadata.get("finalizers") or [], policy)
+    if kind == "CustomResourceDefinition" and is_established(obj) and CRD_CLEANUP_FINALIZER not in finalizers:
+        finalizers = [*finalizers, CRD_CLEANUP_FINALIZER]
     if finalizers:
         metadata["finalizers"] = finalizers
     else:
         metadata.pop("finalizers", None)
-    grace = grace_seconds(obj, options) if kind == "Pod" else 0
-    held = bool(finalizers) or (kind == "Namespace" and bool((obj.get("spec") or {}).get("finalizers")))
-    if not held and grace == 0:
-        _remove(write, obj, current)
+    grace = compute_grace_seconds(obj, options) if kind == "Pod" else 0
+    has_finalizers = bool(finalizers) or (kind == "Namespace" and bool((obj.get("spec") or {}).get("finalizers")))
+    if not has_finalizers and grace == 0:
+        _plan_removal(write, obj, current)
         return
     write.result = encoded_of(current)
-    if not mark(marked, metadata, grace, call.now):
+    if not mark_for_deletion(marked, metadata, grace, call.now):
         return
-    encoded = _with_metadata(current, metadata)
+    encoded = _replace_metadata(current, metadata)
     if kind == "Namespace":
         metadata.pop("deletionGracePeriodSeconds", None)
         if "generation" in metadata:
             metadata["generation"] = obj["metadata"]["generation"]
         marked["status"] = (obj.get("status") or {}) | {"phase": "Terminating"}
         encoded = encode(marked)
-    parts = changed_parts(encoded, current)
+    parts = diff_parts(encoded, current)
     if any(part is not None for part in parts):
         write.result, write.change = encoded, Change(current.key, parts, current.mod_revision)
 
 
-def finalizers_after(finalizers: list[str], policy: str) -> list[str]:
+def adjust_finalizers(finalizers: list[str], policy: str) -> list[str]:
     """The finalizers, adjusted to the propagation ``policy``. Without a policy they stay unchanged."""
     if not policy:
         return finalizers
-    kept = [name for name in finalizers if name not in (ORPHAN, FOREGROUND)]
-    added = PROPAGATION[policy]
-    return [*kept, added] if added else kept
+    other_finalizers = [name for name in finalizers if name not in (ORPHAN, FOREGROUND)]
+    policy_finalizer = FINALIZER_BY_POLICY[policy]
+    return [*other_finalizers, policy_finalizer] if policy_finalizer else other_finalizers
 
 
-def grace_seconds(obj: Object, options: Options) -> int:
+def compute_grace_seconds(obj: Object, options: Options) -> int:
     """The grace period of a pod; 0 for one that is on no node or has finished."""
     spec = obj.get("spec") or {}
     if not spec.get("nodeName") or (obj.get("status") or {}).get("phase") in ("Succeeded", "Failed"):
         return 0
-    asked = options.grace_period_seconds
-    grace = spec.get("terminationGracePeriodSeconds", DEFAULT_POD_GRACE_SECONDS) if asked is None else asked
+    requested = options.grace_period_seconds
+    grace = spec.get("terminationGracePeriodSeconds", DEFAULT_POD_GRACE_SECONDS) if requested is None else requested
     return 1 if grace < 0 else int(grace)
 
 
-def mark(marked: Object, metadata: Object, grace: int, now: float) -> bool:
+def mark_for_deletion(marked: Object, metadata: Object, grace: int, now: float) -> bool:
     """Set the deletion timestamp and grace period in ``metadata``. A second delete can only shorten the grace period.
 
     Returns False if there is nothing to write: the object is marked already, keeps its grace period, and has no
     finalizers.
     """
-    standing = metadata.get("deletionTimestamp")
-    if standing:
-        before = metadata.get("deletionGracePeriodSeconds") or 0
-        if grace >= before:
+    existing_timestamp = metadata.get("deletionTimestamp")
+    if existing_timestamp:
+        previous_grace = metadata.get("deletionGracePeriodSeconds") or 0
+        if grace >= previous_grace:
             return bool(marked["metadata"].get("finalizers"))
-        started = parse_time(standing) - before
+        started = parse_time(existing_timestamp) - previous_grace
         metadata["deletionTimestamp"] = rfc3339(max(started + grace, now))
     else:
         metadata["deletionTimestamp"] = rfc3339(now + grace)
@@ -148,42 +152,42 @@ def mark(marked: Object, metadata: Object, grace: int, now: float) -> bool:
     return True
 
 
-def _remove(write: Write, obj: Object, current: Value) -> None:
+def _plan_removal(write: Write, obj: Object, current: Value) -> None:
     write.change = Change(current.key, None, current.mod_revision)
     write.result = encoded_of(current)
-    if _built_in_kind(write.call) == "Pod" and write.call.request.want is not Want.REVISION:
-        last = obj | {"metadata": dict(obj["metadata"])}
-        mark(last, last["metadata"], 0, write.call.now)
-        write.result = _with_metadata(current, last["metadata"])
+    if _get_built_in_kind(write.call) == "Pod" and write.call.request.want is not ResponseDetail.REVISION:
+        final_object = obj | {"metadata": dict(obj["metadata"])}
+        mark_for_deletion(final_object, final_object["metadata"], 0, write.call.now)
+        write.result = _replace_metadata(current, final_object["metadata"])
         if not obj["metadata"].get("deletionTimestamp"):
             write.marked = write.result
-            write.change = Change(current.key, changed_parts(write.result, current), current.mod_revision)
+            write.change = Change(current.key, diff_parts(write.result, current), current.mod_revision)
 
 
-def _with_metadata(current: Value, metadata: Object) -> Encoded:
-    plain = {key: value for key, value in metadata.items() if key != "resourceVersion"}
+def _replace_metadata(current: Value, metadata: Object) -> EncodedObject:
+    stored_metadata = {key: value for key, value in metadata.items() if key != "resourceVersion"}
     _, status, rest = current.parts
-    return Encoded(encode_part(plain), status, rest)
+    return EncodedObject(encode_part(stored_metadata), status, rest)
 
 
-def respond(write: Write, encoded: Encoded) -> Response | None:
-    """A removed object is answered with itself or with a Status, as upstream does for its kind."""
+def build_delete_response(write: Write, encoded: EncodedObject) -> Response | None:
+    """Build the response for a removed object: the object itself or a Status, as upstream does for its kind."""
     obj, change, call = write.old, write.change, write.call
     removed = change is not None and change.parts is None
-    if not removed or obj is None or _built_in_kind(call) in RETURNED:
+    if not removed or obj is None or _get_built_in_kind(call) in RETURN_DELETED_OBJECT_KINDS:
         return None
     resource, metadata = call.resource, obj["metadata"]
     status = errors.success(resource.group, resource.plural, metadata["name"], metadata.get("uid", ""))
-    return answer(status, 200, call.warnings)
+    return body_response(status, 200, call.warnings)
 
 
-ORPHANING = frozenset(("Job", "ReplicationController"))
+ORPHANING_KINDS = frozenset(("Job", "ReplicationController"))
 """Kinds whose dependents are kept by default."""
-PRESERVED = (
+ORPHANED_PODS_WARNING = (
     "child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them or "
     "set propagationPolicy=Orphan to suppress this warning"
 )
-RETURNED = frozenset(
+RETURN_DELETED_OBJECT_KINDS = frozenset(
     (
         "CSIDriver",
         "CSINode",

@@ -11,9 +11,9 @@ from collections import OrderedDict
 
 import msgspec
 
-from orchestrator.apimachinery.encoded import Encoded, Object, decode_part
-from orchestrator.apimachinery.interned import interned_at
-from orchestrator.apimachinery.metadata import decode_lightly
+from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
+from orchestrator.apimachinery.interned import intern_revision
+from orchestrator.apimachinery.metadata import decode_metadata_shallow
 from orchestrator.store.protocol import AFTER, Change, Value
 
 MAX_VALUES = 8192
@@ -27,14 +27,14 @@ NO_FIELDS: dict[str, str] = {}
 """The empty dict that all values without indexed fields share. It must never be changed."""
 
 
-class _Phase(msgspec.Struct):
+class _PhaseOnlyStatus(msgspec.Struct):
     phase: str | None = None
 
 
-_decode_phase = msgspec.msgpack.Decoder(_Phase).decode
+_decode_phase = msgspec.msgpack.Decoder(_PhaseOnlyStatus).decode
 
 
-class Known:
+class LastValueCache:
     """The last known value by key, and the objects that values decode to."""
 
     __slots__ = ("_specs", "_values")
@@ -51,9 +51,9 @@ class Known:
 
     def put(self, value: Value) -> None:
         """Keep the value unless a newer revision is known."""
-        known = self._values.pop(value.key, None)
-        if known is not None and known.mod_revision > value.mod_revision:
-            value = known
+        cached = self._values.pop(value.key, None)
+        if cached is not None and cached.mod_revision > value.mod_revision:
+            value = cached
         self._values[value.key] = value
         if len(self._values) > MAX_VALUES:
             del self._values[next(iter(self._values))]
@@ -61,17 +61,17 @@ class Known:
     def drop(self, key: str) -> None:
         self._values.pop(key, None)
 
-    def wrote(self, change: Change, encoded: Encoded, revision: int) -> None:
+    def record_commit(self, change: Change, encoded: EncodedObject, revision: int) -> None:
         """Update the cache after a committed put. ``encoded`` is the whole object at ``revision``."""
-        known = self._values.get(change.key)
-        parts = interned_at(revision, encoded.parts(), () if known is None else known.parts)
+        cached = self._values.get(change.key)
+        parts = intern_revision(revision, encoded.parts(), () if cached is None else cached.parts)
         if change.expect == 0:
             self.put(Value(change.key, parts, revision, revision, 1, change.fields or NO_FIELDS, change.lease))
-        elif known is None or change.expect not in (known.mod_revision, AFTER):
+        elif cached is None or change.expect not in (cached.mod_revision, AFTER):
             self.drop(change.key)
         else:
-            fields = known.fields if change.fields is None else change.fields or NO_FIELDS
-            created, version = known.create_revision, known.version + 1
+            fields = cached.fields if change.fields is None else change.fields or NO_FIELDS
+            created, version = cached.create_revision, cached.version + 1
             self.put(Value(change.key, parts, revision, created, version, fields, change.lease))
 
     def decode(self, value: Value) -> Object:
@@ -79,35 +79,35 @@ class Known:
         metadata, status, rest = value.parts
         decoded = decode_part(metadata)
         decoded["resourceVersion"] = str(value.mod_revision)
-        obj = {**self._spec(rest), "metadata": decoded}
+        obj = {**self._decode_spec(rest), "metadata": decoded}
         if status:
             obj["status"] = decode_part(status)
         return obj
 
-    def glance(self, value: Value) -> Object:
+    def decode_partially(self, value: Value) -> Object:
         """Like ``decode``, in a third of the time: managed fields stay encoded, and a pod's status has only its phase.
         That is enough for a delete and for quotas."""
         metadata, status, rest = value.parts
-        obj = {**self._spec(rest), "metadata": decode_lightly(metadata, value.mod_revision)}
+        obj = {**self._decode_spec(rest), "metadata": decode_metadata_shallow(metadata, value.mod_revision)}
         if status:
             is_pod = obj["kind"] == "Pod" and obj["apiVersion"] == "v1"
-            obj["status"] = _phase(status) if is_pod else decode_part(status)
+            obj["status"] = _decode_pod_phase(status) if is_pod else decode_part(status)
         return obj
 
-    def _spec(self, rest: bytes) -> Object:
-        found = self._specs.get(rest)
-        if found is None and len(rest) > MAX_SPEC_BYTES:
+    def _decode_spec(self, rest: bytes) -> Object:
+        spec = self._specs.get(rest)
+        if spec is None and len(rest) > MAX_SPEC_BYTES:
             return decode_part(rest)
-        if found is None:
-            found = self._specs[rest] = decode_part(rest)
+        if spec is None:
+            spec = self._specs[rest] = decode_part(rest)
             if len(self._specs) > MAX_SPECS:
                 self._specs.popitem(last=False)
         else:
             self._specs.move_to_end(rest)
-        return found
+        return spec
 
 
-def _phase(status: bytes) -> Object:
+def _decode_pod_phase(status: bytes) -> Object:
     try:
         return {"phase": _decode_phase(status).phase}
     except msgspec.ValidationError:  # a custom kind named Pod may have any status

@@ -1,6 +1,6 @@
-"""MessagePack templates: a value is encoded once, with placeholders ("gaps") in place of some strings ("texts").
+"""MessagePack templates: a value is encoded once, with placeholders in place of some strings.
 
-Each copy fills the gaps with its own strings.
+Each copy fills the placeholders with its own strings.
 """
 
 from __future__ import annotations
@@ -11,158 +11,176 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.client.splice import map_header
+from orchestrator.client.splice import encode_map_header
 
 Path = tuple[str | int, ...]
 """The path to a nested value, as field names and list indexes."""
-Gap = tuple[int, str]
-"""The index of the string that fills a gap, and a ``%`` format for it; with "" the string is inserted unchanged."""
-ANY = "*"
+Placeholder = tuple[int, str]
+"""The index of the string that fills a placeholder, and a ``%`` format for it; with "" the string is inserted
+unchanged."""
+ANY_ELEMENT = "*"
 """The path element that stands for every element of a list."""
 
 _encode = msgspec.msgpack.Encoder().encode
 
 
-class Pieces:
-    """A MessagePack template: an encoded value with gaps that ``fill`` replaces with the strings that it is given.
+class MsgpackTemplate:
+    """An encoded MessagePack value with placeholders that ``fill`` replaces with the strings that it is given.
 
-    ``pieces`` alternates between fixed bytes and gaps. ``gaps`` has, for each gap, the index of its string. Each entry
-    of ``formatted`` (an index and a ``%`` format) derives one more string, which is numbered after the given ones.
+    ``segments`` alternates between fixed bytes and placeholders. ``value_indexes`` has, for each placeholder, the index
+    of its string. Each entry of ``formatted`` (an index and a ``%`` format) derives one more string, which is numbered
+    after the given strings.
     """
 
-    __slots__ = ("formatted", "gaps", "pieces")
+    __slots__ = ("formatted", "segments", "value_indexes")
 
-    def __init__(self, pieces: list[bytes], gaps: tuple[int, ...], formatted: tuple[Gap, ...]) -> None:
-        self.pieces = pieces
-        self.gaps = gaps
+    def __init__(
+        self, segments: list[bytes], value_indexes: tuple[int, ...], formatted: tuple[Placeholder, ...]
+    ) -> None:
+        self.segments = segments
+        self.value_indexes = value_indexes
         self.formatted = formatted
 
-    def fill(self, texts: Sequence[str]) -> bytes:
-        if not self.gaps:
-            return self.pieces[0]
+    def fill(self, values: Sequence[str]) -> bytes:
+        if not self.value_indexes:
+            return self.segments[0]
         if self.formatted:
-            texts = [*texts, *[format % texts[which] for which, format in self.formatted]]
-        pieces = self.pieces.copy()
-        pieces[1::2] = [_encode(texts[which]) for which in self.gaps]
-        return b"".join(pieces)
+            values = [*values, *[pattern % values[index] for index, pattern in self.formatted]]
+        segments = self.segments.copy()
+        segments[1::2] = [_encode(values[index]) for index in self.value_indexes]
+        return b"".join(segments)
 
 
-class Step(msgspec.Struct, frozen=True):
-    """One field on the path to the strings that ``take_out`` extracts."""
+class PathStep(msgspec.Struct, frozen=True):
+    """One field on the path to the strings that ``extract_placeholders`` extracts."""
 
     name: str
-    below: tuple[Step, ...]
+    below: tuple[PathStep, ...]
     """The nested fields to follow within this field's value; empty if the value itself is the string to extract."""
     in_list: bool
     """Whether the field is a list, so that ``below`` applies to each of its elements."""
     paths: int
-    """The number of paths given to ``steps_of`` that pass through this field. If the field is absent, ``take_out``
-    appends that many empty strings."""
+    """The number of paths given to ``compile_paths`` that pass through this field. If the field is absent,
+    ``extract_placeholders`` appends that many empty strings."""
 
 
-def steps_of(paths: Sequence[Sequence[str]]) -> tuple[Step, ...]:
+def compile_paths(paths: Sequence[Sequence[str]]) -> tuple[PathStep, ...]:
     """Builds a tree of steps from ``paths``. Consecutive paths that begin with the same field share one step."""
     groups: list[tuple[str, bool, list[Sequence[str]]]] = []
     for path in paths:
-        in_list = len(path) > 1 and path[1] == ANY
+        in_list = len(path) > 1 and path[1] == ANY_ELEMENT
         if groups and groups[-1][0] == path[0] and not in_list and not groups[-1][1]:
             groups[-1][2].append(path[1:])
         else:
             groups.append((path[0], in_list, [path[2:] if in_list else path[1:]]))
-    return tuple(Step(name, steps_of(rest) if any(rest) else (), in_list, len(rest)) for name, in_list, rest in groups)
+    return tuple(
+        PathStep(name, compile_paths(rest) if any(rest) else (), in_list, len(rest)) for name, in_list, rest in groups
+    )
 
 
-def take_out(value: Any, steps: tuple[Step, ...], texts: list[str]) -> bool:
-    """Move the texts that ``steps`` lead to into ``texts``, and leave "" in their places. An absent one counts as "".
+def extract_placeholders(value: Any, steps: tuple[PathStep, ...], placeholders: list[str]) -> bool:
+    """Move the strings that ``steps`` lead to into ``placeholders``, and leave "" in their places. An absent one counts
+    as "".
 
     Returns False if it finds an empty string or a value of the wrong type; ``value`` may then be partly changed.
     """
     if value.__class__ is not dict:
         return False
     for step in steps:
-        found = value.get(step.name)
-        if found is None:
+        child = value.get(step.name)
+        if child is None:
             if step.name in value:
                 return False
-            texts.extend(("",) * step.paths)
+            placeholders.extend(("",) * step.paths)
         elif not step.below:
-            if found.__class__ is not str or not found:
+            if child.__class__ is not str or not child:
                 return False
-            texts.append(found)
+            placeholders.append(child)
             value[step.name] = ""
         elif not step.in_list:
-            if not take_out(found, step.below, texts):
+            if not extract_placeholders(child, step.below, placeholders):
                 return False
-        elif found.__class__ is not list:
+        elif child.__class__ is not list:
             return False
         else:
-            for item in found:
-                if not take_out(item, step.below, texts):
+            for item in child:
+                if not extract_placeholders(item, step.below, placeholders):
                     return False
     return True
 
 
-def places(value: Any, path: Sequence[str], at: Path = ()) -> Iterator[Path]:
-    """Yields the concrete paths in ``value`` that match ``path``, in the order in which ``take_out`` extracts them."""
-    if len(at) == len(path):
-        yield at
-    elif path[len(at)] == ANY:
+def expand_path(value: Any, path: Sequence[str], prefix: Path = ()) -> Iterator[Path]:
+    """Yields the concrete paths in ``value`` that match ``path``, in the order in which ``extract_placeholders``
+    extracts them."""
+    if len(prefix) == len(path):
+        yield prefix
+    elif path[len(prefix)] == ANY_ELEMENT:
         for position, item in enumerate(value):
-            yield from places(item, path, (*at, position))
-    elif path[len(at)] in value:
-        yield from places(value[path[len(at)]], path, (*at, path[len(at)]))
+            yield from expand_path(item, path, (*prefix, position))
+    elif path[len(prefix)] in value:
+        yield from expand_path(value[path[len(prefix)]], path, (*prefix, path[len(prefix)]))
     else:
-        yield (*at, ANY)  # the field is absent: yield a path that matches nothing
+        yield (*prefix, ANY_ELEMENT)  # the field is absent: yield a path that matches nothing
 
 
-def pieces_of(value: Any, gaps: Mapping[Path, int], keys: Mapping[str, Gap] | None = None, texts: int = 0) -> Pieces:
-    """Encode ``value`` with a placeholder at each path in ``gaps``, and for each map key in ``keys``.
+def compile_template(
+    value: Any,
+    placeholder_paths: Mapping[Path, int],
+    keys: Mapping[str, Placeholder] | None = None,
+    value_count: int = 0,
+) -> MsgpackTemplate:
+    """Encode ``value`` with a placeholder at each path in ``placeholder_paths``, and for each map key in ``keys``.
 
-    ``texts`` is the number of strings that ``fill`` will get; it is only needed with ``keys``.
+    ``value_count`` is the number of strings that ``fill`` will get; it is only needed with ``keys``.
     """
-    above = {path[:size] for path in gaps for size in range(len(path))}
-    found: list[bytes | Gap] = []
-    _split(value, (), gaps, above, keys or {}, found)
-    pieces = [b""]
-    which: list[int] = []
-    formatted: list[Gap] = []
-    for part in found:
+    ancestors = {path[:size] for path in placeholder_paths for size in range(len(path))}
+    parts: list[bytes | Placeholder] = []
+    _split_at_placeholders(value, (), placeholder_paths, ancestors, keys or {}, parts)
+    segments = [b""]
+    value_indexes: list[int] = []
+    formatted: list[Placeholder] = []
+    for part in parts:
         if isinstance(part, bytes):
-            pieces[-1] += part
+            segments[-1] += part
             continue
-        pieces += (b"", b"")
+        segments += (b"", b"")
         if part[1]:
-            which.append(texts + len(formatted))
+            value_indexes.append(value_count + len(formatted))
             formatted.append(part)
         else:
-            which.append(part[0])
-    return Pieces(pieces, tuple(which), tuple(formatted))
+            value_indexes.append(part[0])
+    return MsgpackTemplate(segments, tuple(value_indexes), tuple(formatted))
 
 
-def _split(
-    value: Any, at: Path, gaps: Mapping[Path, int], above: set[Path], keys: Mapping[str, Gap], found: list[bytes | Gap]
+def _split_at_placeholders(
+    value: Any,
+    path: Path,
+    placeholder_paths: Mapping[Path, int],
+    ancestors: set[Path],
+    keys: Mapping[str, Placeholder],
+    parts: list[bytes | Placeholder],
 ) -> None:
-    """Append the encoded parts and the placeholders of ``value`` to ``found``.
+    """Append the encoded parts and the placeholders of ``value`` to ``parts``.
 
-    ``above`` has the paths of all maps and lists that contain a placeholder. Other values are encoded whole, unless
+    ``ancestors`` has the paths of all maps and lists that contain a placeholder. Other values are encoded whole, unless
     ``keys`` is not empty.
     """
-    if at in gaps:
-        found.append((gaps[at], ""))
-    elif isinstance(value, dict) and (keys or at in above):
-        found.append(map_header(len(value)))
+    if path in placeholder_paths:
+        parts.append((placeholder_paths[path], ""))
+    elif isinstance(value, dict) and (keys or path in ancestors):
+        parts.append(encode_map_header(len(value)))
         for key, item in value.items():
-            found.append(keys.get(key) or _encode(key))
-            _split(item, (*at, key), gaps, above, keys, found)
-    elif isinstance(value, list) and (keys or at in above):
-        found.append(_list_header(len(value)))
+            parts.append(keys.get(key) or _encode(key))
+            _split_at_placeholders(item, (*path, key), placeholder_paths, ancestors, keys, parts)
+    elif isinstance(value, list) and (keys or path in ancestors):
+        parts.append(_encode_list_header(len(value)))
         for position, item in enumerate(value):
-            _split(item, (*at, position), gaps, above, keys, found)
+            _split_at_placeholders(item, (*path, position), placeholder_paths, ancestors, keys, parts)
     else:
-        found.append(_encode(value))
+        parts.append(_encode(value))
 
 
-def _list_header(size: int) -> bytes:
+def _encode_list_header(size: int) -> bytes:
     if size < 16:
         return bytes((0x90 | size,))
     return struct.pack(">BH", 0xDC, size) if size < 65536 else struct.pack(">BI", 0xDD, size)

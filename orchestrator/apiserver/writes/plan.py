@@ -1,6 +1,6 @@
 """The conditions under which a stage applies to a kind of write, and under which a write has to wait at a stage.
 
-``Stages._list_stages`` has the stages in their order, each with its conditions.
+``WritePipeline._list_stages`` has the stages in their order, each with its conditions.
 """
 
 from __future__ import annotations
@@ -11,13 +11,13 @@ from typing import NamedTuple
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
 from orchestrator.apiserver.admission.plugins import Plugin
-from orchestrator.apiserver.conversion.views import missing
-from orchestrator.apiserver.versions import form_of
-from orchestrator.apiserver.writes.change import is_released
-from orchestrator.apiserver.writes.write import Action, StageFunction, WaitCondition, Write
+from orchestrator.apiserver.conversion.views import find_unprepared_versions
+from orchestrator.apiserver.versions import get_conversion
+from orchestrator.apiserver.writes.change import is_ready_for_removal
+from orchestrator.apiserver.writes.write import StageFunction, WaitCondition, Write, WriteAction
 
 
-class Stage(NamedTuple):
+class WriteStage(NamedTuple):
     """One step of a write.
 
     A stage without a ``wait_condition`` runs while the write holds its place in the queue. A stage with a
@@ -29,10 +29,10 @@ class Stage(NamedTuple):
     wait_condition: WaitCondition | None = None
 
 
-class Case(NamedTuple):
+class WriteProfile(NamedTuple):
     """The properties of a write that determine which stages apply to it."""
 
-    action: Action
+    action: WriteAction
     resource: Resource
     subresource: str
     plugins: tuple[Plugin, ...]
@@ -41,22 +41,22 @@ class Case(NamedTuple):
         return tuple(plugin for plugin in self.plugins if plugin.mutates is mutates and plugin.outside is outside)
 
     @property
-    def repeats(self) -> bool:
+    def repeats_mutation(self) -> bool:
         """Whether a plugin may change the object so that the mutating plugins run a second time."""
         return any(plugin.mutates and (plugin.outside or plugin.reinvokes) for plugin in self.plugins)
 
     @property
-    def has_form(self) -> bool:
+    def has_other_stored_version(self) -> bool:
         """Whether a built-in kind is stored in another version."""
-        return not isinstance(self.resource, CustomResource) and form_of(self.resource) is not None
+        return not isinstance(self.resource, CustomResource) and get_conversion(self.resource) is not None
 
     @property
     def is_rewritten(self) -> bool:
         """Whether a custom kind has several versions, or a schema that changed."""
-        return isinstance(self.resource, CustomResource) and self.resource.rewritten
+        return isinstance(self.resource, CustomResource) and self.resource.needs_conversion
 
     @property
-    def reinvokes(self) -> bool:
+    def reinvokes_webhooks(self) -> bool:
         return any(plugin.again is not None for plugin in self.plugins)
 
 
@@ -65,14 +65,14 @@ def is_any_plugin_concerned(plugins: Sequence[Plugin], write: Write) -> bool:
 
 
 def needs_reinvocation(plugins: Sequence[Plugin], write: Write) -> bool:
-    return write.reinvokes and any(runs_again(plugin, write) for plugin in plugins)
+    return write.reinvokes and any(should_run_again(plugin, write) for plugin in plugins)
 
 
-def runs_again(plugin: Plugin, write: Write) -> bool:
+def should_run_again(plugin: Plugin, write: Write) -> bool:
     return plugin.again is not None and plugin.again(write)
 
 
-def has_webhook(case: Case) -> bool:
+def has_conversion_webhook(case: WriteProfile) -> bool:
     """Whether a webhook converts the objects of the kind."""
     return isinstance(case.resource, CustomResource) and case.resource.webhook is not None
 
@@ -83,13 +83,13 @@ def needs_old_object_converted(write: Write) -> bool:
 
 def needs_new_object_converted(write: Write) -> bool:
     assert write.new is not None
-    return write.new["apiVersion"] != write.plan.stored.api_version and not is_released(write.new)
+    return write.new["apiVersion"] != write.plan.stored.api_version and not is_ready_for_removal(write.new)
 
 
 def needs_policy_versions_converted(plugins: Sequence[Plugin], write: Write) -> bool:
-    return bool(missing(write, validated_resources(plugins, write)))
+    return bool(find_unprepared_versions(write, list_validated_resources(plugins, write)))
 
 
-def validated_resources(plugins: Sequence[Plugin], write: Write) -> list[Resource]:
+def list_validated_resources(plugins: Sequence[Plugin], write: Write) -> list[Resource]:
     """The resources (requested or equivalent) that the rules of validating policies match."""
     return [resource for plugin in plugins if plugin.versions is not None for resource in plugin.versions(write)]

@@ -1,14 +1,14 @@
-"""The queue of all writes: what is asked for in one turn of the loop is prepared and committed together.
+"""The queue of all writes: what is requested in one turn of the loop is prepared and committed together.
 
-- **One write of a key at a time.** The next one starts when the one before it was answered, or left the queue. Updates
-  that waited for the same key start together: each is made from the result of the one before, and all are committed in
-  one proposal.
-- A write is made from the last known value of its object (``known``). That value may be out of date, so it is never a
-  reason to refuse: the write starts again from a fresh read.
+- **One write of a key at a time.** The next one starts when the one before it got its response, or left the queue.
+  Updates that waited for the same key start together: each is made from the result of the one before, and all are
+  committed in one proposal.
+- A write is made from the last known value of its object (``last_value_cache``). That value may be out of date, so it
+  is never a reason to refuse: the write starts again from a fresh read.
 - A write that waits for an external service, such as a webhook, leaves the queue. When it returns, it goes on if its
   object is still at the revision that it saw; else it starts again.
-- Single requests do not wait behind bursts of batches: single requests and batches have separate queues (``Line``).
-  Each processes a bounded number of pieces at a time; a piece is a group of writes that are committed together.
+- Single requests do not wait behind bursts of bulk requests: single and bulk requests have separate queues (``Lane``).
+  Each processes a bounded number of batches at a time; a batch is a group of writes that are committed together.
 """
 
 from __future__ import annotations
@@ -19,286 +19,299 @@ from collections.abc import Iterable, Sequence
 
 from actors import Context
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.admission.needs import Need, keys_needed, need_of
-from orchestrator.apiserver.mirror import Mirror
-from orchestrator.apiserver.storage import Storage
-from orchestrator.apiserver.writes.cache import EqualWrites
+from orchestrator.apiserver.admission.needs import PrefetchRequest, build_prefetch_request, iter_prefetch_keys
+from orchestrator.apiserver.mirror import ObjectMirror
+from orchestrator.apiserver.storage import StoreClient
+from orchestrator.apiserver.writes.cache import WriteTemplateCache
 from orchestrator.apiserver.writes.commit import RETRY_SECONDS
-from orchestrator.apiserver.writes.known import Known
-from orchestrator.apiserver.writes.stages import Stages
+from orchestrator.apiserver.writes.known import LastValueCache
+from orchestrator.apiserver.writes.stages import WritePipeline
 from orchestrator.apiserver.writes.write import Operation, Write
 from orchestrator.store.protocol import Value
 
 PREPARE_SECONDS = 0.005
 """How long writes are prepared before other tasks of the loop run."""
-MAX_PIECE_WRITES = 512
+MAX_BATCH_WRITES = 512
 """The maximum number of writes in one proposal. The store writes one proposal to disk while the next is prepared."""
-MAX_PIECES = 2
-"""How many pieces (groups of writes that are committed together) of one ``Line`` may be in progress. More would only
-wait at the store, ahead of those of the other line."""
-MAX_TOGETHER = 128
+MAX_BATCHES_IN_FLIGHT = 2
+"""How many batches of one ``Lane`` may be in progress. More would only
+wait at the store, ahead of the batches of the other lane."""
+MAX_COALESCED_UPDATES = 128
 """The most updates of one object that are committed in one proposal."""
-MAX_OUTSIDE = 4096
+MAX_EXTERNAL_WAITS = 4096
 """The maximum number of writes that wait for external services. Further ones are refused with 429."""
 
 
-class Line:
-    """A queue of waiting writes. There is one for single requests and one for batches."""
+class Lane:
+    """A queue of waiting writes. Single requests and bulk requests each have their own lane."""
 
-    __slots__ = ("pieces", "preparing", "ready", "turning", "waiting")
+    __slots__ = ("batches_in_flight", "dispatch_scheduled", "prepare_lock", "ready", "waiting")
 
     def __init__(self) -> None:
         self.waiting: deque[Write] = deque()
         self.ready: deque[Write] = deque()
         """Writes whose turn has come, because the previous write of their key has ended."""
-        self.pieces = 0
-        """The number of pieces (groups of writes that are committed together) in progress."""
-        self.turning = False
-        """Whether ``Queue._turn`` is already scheduled for this line."""
-        self.preparing = asyncio.Lock()
-        """Held while a piece is prepared, because interleaving two pieces would delay both."""
+        self.batches_in_flight = 0
+        """The number of batches in progress."""
+        self.dispatch_scheduled = False
+        """Whether ``WriteQueue._start_batches`` is already scheduled for this lane."""
+        self.prepare_lock = asyncio.Lock()
+        """Held while a batch is prepared, because interleaving two batches would delay both."""
 
 
-class Queue:
+class WriteQueue:
     """The write queue of a server. It needs no size limit, because each caller waits for its responses."""
 
     def __init__(
         self,
         context: Context,
-        stages: Stages,
-        equal: EqualWrites,
-        known: Known,
-        mirror: Mirror,
-        storage: Storage,
+        stages: WritePipeline,
+        templates: WriteTemplateCache,
+        last_values: LastValueCache,
+        mirror: ObjectMirror,
+        storage: StoreClient,
         *,
-        joins: bool = True,
+        coalesces_updates: bool = True,
     ) -> None:
-        """``joins``: whether the store commits several updates of one object together."""
-        self._joins = joins
+        """Create the queue. ``coalesces_updates`` says whether the store commits several updates of one object
+        together."""
+        self._coalesces_updates = coalesces_updates
         self._stages = stages
-        self._equal = equal
-        self._known = known
+        self._templates = templates
+        self._last_values = last_values
         self._mirror = mirror
         self._storage = storage
         self._clock = context.clock
-        self._start = context.task
+        self._start_task = context.task
         self._log = context.log
-        self._single = Line()
-        self._bulk = Line()
-        self._keys: dict[str, deque[Write] | None] = {}
+        self._single_lane = Lane()
+        self._bulk_lane = Lane()
+        self._waiters_by_key: dict[str, deque[Write] | None] = {}
         """The keys with a write in progress, each with the writes that wait for it."""
-        self._sharing: dict[str, int] = {}
+        self._extra_key_holders: dict[str, int] = {}
         """For each key that several updates hold together: the number of these updates, minus one."""
-        self._outside = 0
+        self._external_waits = 0
 
     def put(self, writes: Iterable[Write], *, single: bool) -> None:
-        """Each write is answered through its ``answers``."""
-        line = self._single if single else self._bulk
-        line.waiting.extend(writes)
-        self._go_on(line)
+        """Enqueue the writes. The response to each write goes to its ``answers``."""
+        lane = self._single_lane if single else self._bulk_lane
+        lane.waiting.extend(writes)
+        self._schedule_dispatch(lane)
 
-    def _go_on(self, line: Line) -> None:
-        if not line.turning and line.pieces < MAX_PIECES and (line.waiting or line.ready):
-            line.turning = True
-            self._start(self._turn(line), "writes")
+    def _schedule_dispatch(self, lane: Lane) -> None:
+        if (
+            not lane.dispatch_scheduled
+            and lane.batches_in_flight < MAX_BATCHES_IN_FLIGHT
+            and (lane.waiting or lane.ready)
+        ):
+            lane.dispatch_scheduled = True
+            self._start_task(self._start_batches(lane), "writes")
 
-    async def _turn(self, line: Line) -> None:
-        """Start the writes that arrive in this turn of the event loop, in at most ``MAX_PIECES`` pieces."""
+    async def _start_batches(self, lane: Lane) -> None:
+        """Start the writes that arrive in this turn of the event loop, in at most ``MAX_BATCHES_IN_FLIGHT`` batches."""
         await asyncio.sleep(0)
-        line.turning = False
-        while line.pieces < MAX_PIECES and (piece := self._next_piece(line)):
-            line.pieces += 1
-            self._start(self._carry_out(line, piece), "writes")
+        lane.dispatch_scheduled = False
+        while lane.batches_in_flight < MAX_BATCHES_IN_FLIGHT and (batch := self._dequeue_batch(lane)):
+            lane.batches_in_flight += 1
+            self._start_task(self._run_batch(lane, batch), "writes")
 
-    def _next_piece(self, line: Line) -> list[Write]:
+    def _dequeue_batch(self, lane: Lane) -> list[Write]:
         """Dequeue the next group of writes to commit together. A write whose key is in use waits for that key."""
-        piece: list[Write] = []
-        keys, ready, waiting = self._keys, line.ready, line.waiting
-        while ready and len(piece) < MAX_PIECE_WRITES:
-            piece.append(ready.popleft())
-        while waiting and len(piece) < MAX_PIECE_WRITES:
+        batch: list[Write] = []
+        keys, ready, waiting = self._waiters_by_key, lane.ready, lane.waiting
+        while ready and len(batch) < MAX_BATCH_WRITES:
+            batch.append(ready.popleft())
+        while waiting and len(batch) < MAX_BATCH_WRITES:
             write = waiting.popleft()
             key = write.held = write.key
             if key[-1] == "/":  # the object's name is yet to be generated
-                piece.append(write)
+                batch.append(write)
             elif key not in keys:
                 keys[key] = None
-                piece.append(write)
+                batch.append(write)
             else:
-                behind = keys[key]
-                if behind is None:
-                    behind = keys[key] = deque()
-                behind.append(write)
-        return piece
+                waiters = keys[key]
+                if waiters is None:
+                    waiters = keys[key] = deque()
+                waiters.append(write)
+        return batch
 
-    def _pass_on(self, key: str) -> None:
+    def _release_key(self, key: str) -> None:
         """Release the key, so that the next write that waits for it can start."""
         if key[-1] == "/":
             return
-        if key in self._sharing:
-            self._sharing[key] -= 1
-            if not self._sharing[key]:
-                del self._sharing[key]
+        if key in self._extra_key_holders:
+            self._extra_key_holders[key] -= 1
+            if not self._extra_key_holders[key]:
+                del self._extra_key_holders[key]
             return
-        behind = self._keys[key]
-        if not behind:
-            del self._keys[key]
+        waiters = self._waiters_by_key[key]
+        if not waiters:
+            del self._waiters_by_key[key]
             return
-        following = behind.popleft()
-        line = self._single if following.single else self._bulk
-        line.ready.append(following)
-        if self._joins and behind and following.plan.follows:
-            self._share(key, following, behind, line)
-        self._go_on(line)
+        next_write = waiters.popleft()
+        lane = self._single_lane if next_write.single else self._bulk_lane
+        lane.ready.append(next_write)
+        if self._coalesces_updates and waiters and next_write.plan.follows:
+            self._coalesce_waiting_updates(key, next_write, waiters, lane)
+        self._schedule_dispatch(lane)
 
-    def _share(self, key: str, first: Write, behind: deque[Write], line: Line) -> None:
+    def _coalesce_waiting_updates(self, key: str, first: Write, waiters: deque[Write], lane: Lane) -> None:
         """Let the updates that wait for the key start together with the first one."""
         count = 0
-        while behind and behind[0].plan.follows and behind[0].single is first.single and count < MAX_TOGETHER:
-            line.ready.append(behind.popleft())
+        while (
+            waiters and waiters[0].plan.follows and waiters[0].single is first.single and count < MAX_COALESCED_UPDATES
+        ):
+            lane.ready.append(waiters.popleft())
             count += 1
         if count:
-            self._sharing[key] = count
+            self._extra_key_holders[key] = count
 
-    async def _carry_out(self, line: Line, piece: list[Write]) -> None:
-        """Process the writes of a piece. Returns when each is answered or has left the piece."""
+    async def _run_batch(self, lane: Lane, batch: list[Write]) -> None:
+        """Process the writes of a batch. Returns when each write has its response or has left the batch."""
         try:
-            while piece:
-                piece = await self._round(line, piece)
+            while batch:
+                batch = await self._prepare_and_commit(lane, batch)
         finally:
-            line.pieces -= 1
-        self._go_on(line)
+            lane.batches_in_flight -= 1
+        self._schedule_dispatch(lane)
 
-    async def _round(self, line: Line, piece: list[Write]) -> list[Write]:
+    async def _prepare_and_commit(self, lane: Lane, batch: list[Write]) -> list[Write]:
         """Prepare and commit. Returns the writes that have to start again."""
         # copied now: a write that leaves the queue may re-enter it with another key before this round ends
-        keys = [write.held for write in piece]
-        again: list[Write] = []
-        left: list[Write] = []
+        keys = [write.held for write in batch]
+        retries: list[Write] = []
+        suspended: list[Write] = []
         try:
-            await self._read(piece)
-            prepared = await self._prepare(line, piece, again, left)
-            again += await self._stages.conclude(prepared)
+            await self._load_current_values(batch)
+            prepared = await self._prepare_batch(lane, batch, retries, suspended)
+            retries += await self._stages.charge_and_commit(prepared)
         except Exception as bug:
-            self._log.exception("a round of writes failed", writes=len(piece))
-            again.clear()
-            gone = set(map(id, left))
-            for write in piece:
-                if id(write) not in gone and write.unanswered:
-                    write.refuse(errors.internal(str(bug)))
-        stays = set(map(id, again))
-        for write in again:
+            self._log.exception("a round of writes failed", writes=len(batch))
+            retries.clear()
+            suspended_ids = set(map(id, suspended))
+            for write in batch:
+                if id(write) not in suspended_ids and write.is_pending:
+                    write.reject(errors.internal(str(bug)))
+        retry_ids = set(map(id, retries))
+        for write in retries:
             write.restart()
-        for write, key in zip(piece, keys, strict=True):
-            if id(write) not in stays:
-                self._pass_on(key)
-        return again
+        for write, key in zip(batch, keys, strict=True):
+            if id(write) not in retry_ids:
+                self._release_key(key)
+        return retries
 
-    async def _read(self, piece: Sequence[Write]) -> None:
+    async def _load_current_values(self, batch: Sequence[Write]) -> None:
         """Give each write its current object: the last known value at the first attempt, else a fresh one."""
-        wanted: dict[str, None] = {}
-        needs: dict[Need | None, None] = {}
-        fresh: list[Write] = []
-        for write in piece:
+        keys_to_read: dict[str, None] = {}
+        needs: dict[PrefetchRequest | None, None] = {}
+        uncached_writes: list[Write] = []
+        for write in batch:
             write.attempts += 1
-            dry = write.call.options.dry_run
-            if not write.action.creates or dry or (write.attempts > 1 and not write.key.endswith("/")):
-                value = None if write.attempts > 1 or dry else self._known.get(write.key)
+            dry_run = write.call.options.dry_run
+            if not write.action.creates or dry_run or (write.attempts > 1 and not write.key.endswith("/")):
+                value = None if write.attempts > 1 or dry_run else self._last_values.get(write.key)
                 if value is None:
-                    wanted[write.key] = None
-                    fresh.append(write)
+                    keys_to_read[write.key] = None
+                    uncached_writes.append(write)
                 else:
                     write.current = value
             if write.action.operation is not Operation.DELETE:
-                needs[need_of(write.call)] = None
+                needs[build_prefetch_request(write.call)] = None
         for need in needs:
             if need is not None:
-                wanted.update(dict.fromkeys(keys_needed(self._mirror, need)))
-        if not wanted:
+                keys_to_read.update(dict.fromkeys(iter_prefetch_keys(self._mirror, need)))
+        if not keys_to_read:
             return
-        found: dict[str, Value] = {}
-        for value in (await self._storage.get(list(wanted))).values:
+        values_by_key: dict[str, Value] = {}
+        for value in (await self._storage.get(list(keys_to_read))).values:
             if value is not None:
-                found[value.key] = value
-                self._known.put(value)
+                values_by_key[value.key] = value
+                self._last_values.put(value)
                 self._mirror.put(value.key, value.parts, value.mod_revision)
-        for write in fresh:
-            write.take(found.get(write.key))
+        for write in uncached_writes:
+            write.set_fresh_value(values_by_key.get(write.key))
 
-    async def _prepare(self, line: Line, piece: Sequence[Write], again: list[Write], left: list[Write]) -> list[Write]:
-        """The writes that are ready for the commit.
+    async def _prepare_batch(
+        self, lane: Lane, batch: Sequence[Write], retries: list[Write], suspended: list[Write]
+    ) -> list[Write]:
+        """Run the stages of each write, and return the writes that are ready for the commit.
 
-        ``again`` gets those that need a fresh read first, ``left`` those that wait for an external service.
+        ``retries`` receives the writes that need a fresh read first, and ``suspended`` the writes that wait for an
+        external service.
         """
         prepared: list[Write] = []
-        last: dict[str, Write] = {}  # for each key that several updates share, the last one prepared
-        shared = {write.held for write in piece} & self._sharing.keys() if self._sharing else None
+        last_prepared: dict[str, Write] = {}  # for each key that several updates share, the last one prepared
+        shared_keys = (
+            {write.held for write in batch} & self._extra_key_holders.keys() if self._extra_key_holders else None
+        )
         monotonic = self._clock.monotonic
-        async with line.preparing:
-            began = monotonic()
-            for write in piece:
-                if shared and write.held in last:
-                    write.follow(last[write.held])
+        async with lane.prepare_lock:
+            slice_start = monotonic()
+            for write in batch:
+                if shared_keys and write.held in last_prepared:
+                    write.build_on(last_prepared[write.held])
                 try:
-                    alike = write.plan.alike
-                    if alike is not None and self._equal.finish(write):
+                    template_spec = write.plan.alike
+                    if template_spec is not None and self._templates.apply_template(write):
                         prepared.append(write)
                     elif not self._stages.advance(write):
                         if write.before is not None:
-                            again.append(write)  # an external service must not see an uncommitted object
-                        elif self._leave(write):
-                            left.append(write)
-                    elif write.is_sure:
-                        if alike is not None:
-                            self._equal.learn(write)
+                            retries.append(write)  # an external service must not see an uncommitted object
+                        elif self._suspend_for_external_call(write):
+                            suspended.append(write)
+                    elif write.is_result_reliable:
+                        if template_spec is not None:
+                            self._templates.record_template(write)
                         prepared.append(write)
                     else:
-                        again.append(write)
+                        retries.append(write)
                 except errors.StatusError as error:
                     if write.fresh or write.current is None:
-                        write.refuse(error)
+                        write.reject(error)
                     else:
-                        again.append(write)
+                        retries.append(write)
                 except Exception as bug:
                     self._log.exception("a write handler failed", verb=str(write.call.verb), key=write.key)
-                    write.refuse(errors.internal(str(bug)))
-                if shared and write.held in shared and prepared and prepared[-1] is write:
-                    last[write.held] = write
-                if monotonic() - began >= PREPARE_SECONDS:
+                    write.reject(errors.internal(str(bug)))
+                if shared_keys and write.held in shared_keys and prepared and prepared[-1] is write:
+                    last_prepared[write.held] = write
+                if monotonic() - slice_start >= PREPARE_SECONDS:
                     await asyncio.sleep(0)
-                    began = monotonic()
+                    slice_start = monotonic()
         return prepared
 
-    def _leave(self, write: Write) -> bool:
+    def _suspend_for_external_call(self, write: Write) -> bool:
         """Let the write wait for an external service. Meanwhile it holds neither its key, nor a place in the queue, nor
         a slot.
 
-        False: it was refused, because too many wait, or because its object changes faster than it is admitted.
+        Returns False if the write was refused, because too many writes are waiting, or because its object changes
+        faster than it is admitted.
         """
-        if self._outside >= MAX_OUTSIDE:
-            write.refuse(errors.too_many_requests("too many requests wait for admission webhooks", 1))
+        if self._external_waits >= MAX_EXTERNAL_WAITS:
+            write.reject(errors.too_many_requests("too many requests wait for admission webhooks", 1))
             return False
         if self._clock.time() - write.call.now > RETRY_SECONDS:
-            write.refuse(errors.timeout("request did not complete within the allotted timeout"))
+            write.reject(errors.timeout("request did not complete within the allotted timeout"))
             return False
-        self._outside += 1
+        self._external_waits += 1
         assert write.answers is not None
         write.answers.release_slot()
-        self._start(self._ask_outside(write), "admission")
+        self._start_task(self._run_external_stage(write), "admission")
         return True
 
-    async def _ask_outside(self, write: Write) -> None:
+    async def _run_external_stage(self, write: Write) -> None:
         try:
-            await self._stages.ask_outside(write)
+            await self._stages.run_external_stage(write)
         except errors.StatusError as error:
-            write.refuse(error)
+            write.reject(error)
         except Exception as bug:
             self._log.exception("an admission plugin failed", key=write.key)
-            write.refuse(errors.internal(str(bug)))
+            write.reject(errors.internal(str(bug)))
         except BaseException:  # the server ends
-            write.give_back()
+            write.release_reservations()
             raise
         else:
             self.put([write], single=write.single)
         finally:
-            self._outside -= 1
+            self._external_waits -= 1

@@ -1,23 +1,23 @@
-"""Whether two versions of an object say the same. Pure."""
+"""Pure functions that compare two versions of an object."""
 
 from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
 
 
-def same_but_times(new: Object, old: Object) -> bool:
+def is_equal_ignoring_times(new: Object, old: Object) -> bool:
     """Whether a write would change nothing but the times of managed fields."""
     if new == old:
         return True
     for key in new.keys() | old.keys():
         if key != "metadata" and new.get(key) != old.get(key):
             return False
-    left, right = new["metadata"], old["metadata"]
-    for key in left.keys() | right.keys():
-        if key not in ("managedFields", "resourceVersion") and left.get(key) != right.get(key):
+    new_metadata, old_metadata = new["metadata"], old["metadata"]
+    for key in new_metadata.keys() | old_metadata.keys():
+        if key not in ("managedFields", "resourceVersion") and new_metadata.get(key) != old_metadata.get(key):
             return False
-    return _timeless(left.get("managedFields")) == _timeless(right.get("managedFields"))
+    return _strip_times(new_metadata.get("managedFields")) == _strip_times(old_metadata.get("managedFields"))
 
 
-def _timeless(entries: list[Object] | None) -> list[Object]:
+def _strip_times(entries: list[Object] | None) -> list[Object]:
     return [{key: value for key, value in entry.items() if key != "time"} for entry in entries or ()]

@@ -2,48 +2,48 @@
 
 from __future__ import annotations
 
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path, invalid
 from orchestrator.apiserver.call import Call
-from orchestrator.apiserver.managed import own_by_update
-from orchestrator.apiserver.objects import decode_object, revision_in, rules_of, settle_name
-from orchestrator.apiserver.writes.create import owned
+from orchestrator.apiserver.managed import track_update_ownership
+from orchestrator.apiserver.objects import decode_object, parse_resource_version, rules_of, set_name_from_path
+from orchestrator.apiserver.writes.create import assign_field_ownership
 
 SERVER_METADATA = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "generation")
 """Metadata that an update cannot change."""
 
 
-def update(call: Call, old: Object | None, kinds: Catalog) -> Object:
-    obj = decode_object(kinds, call, call.body())
-    settle_name(call, obj["metadata"])
+def build_updated_object(call: Call, old: Object | None, kinds: ResourceCatalog) -> Object:
+    obj = decode_object(kinds, call, call.decode_body())
+    set_name_from_path(call, obj["metadata"])
     if old is None:
-        return _create_instead(call, obj, kinds)
+        return _create_on_update(call, obj, kinds)
     if not check_preconditions(call, obj, old) and not rules_of(call.resource).unconditional_update:
-        raise unversioned(call)
+        raise build_missing_version_error(call)
     keep_server_metadata(obj, old)
-    own_by_update(kinds, call, old, obj)
+    track_update_ownership(kinds, call, old, obj)
     return obj
 
 
-def _create_instead(call: Call, obj: Object, kinds: Catalog) -> Object:
+def _create_on_update(call: Call, obj: Object, kinds: ResourceCatalog) -> Object:
     if call.subresource or not rules_of(call.resource).create_on_update:
         raise call.not_found()
     if obj["metadata"].pop("resourceVersion", None):
         raise call.conflict()
-    return owned(call, obj, kinds)
+    return assign_field_ownership(call, obj, kinds)
 
 
 def check_preconditions(call: Call, obj: Object, old: Object) -> int:
     """The revision that the body names, 0 for none. Raises Conflict when it, or the uid, is not the current one."""
-    expected = revision_in(obj["metadata"], call)
+    expected = parse_resource_version(obj["metadata"], call)
     if expected and str(expected) != old["metadata"]["resourceVersion"]:
         raise call.conflict()
     uid, current = obj["metadata"].get("uid"), old["metadata"].get("uid")
     if uid and uid != current:
-        why = f"Precondition failed: UID in precondition: {uid}, UID in object meta: {current}"
-        raise errors.conflict(call.resource.group, call.resource.plural, call.name, why)
+        message = f"Precondition failed: UID in precondition: {uid}, UID in object meta: {current}"
+        raise errors.conflict(call.resource.group, call.resource.plural, call.name, message)
     return expected
 
 
@@ -61,9 +61,9 @@ def keep_server_metadata(obj: Object, old: Object) -> None:
         metadata.setdefault("deletionTimestamp", deleted)  # validation reports that only a delete may set it
 
 
-def unversioned(call: Call) -> errors.StatusError:
+def build_missing_version_error(call: Call) -> errors.StatusError:
     """The error for an update without resourceVersion, which some kinds require. As upstream, it names the resource in
     place of the kind."""
     resource = call.resource
-    wrong = invalid(Path("metadata").child("resourceVersion"), 0, "must be specified for an update")
-    return errors.invalid(resource.group, resource.plural, call.name, [wrong])
+    field_error = invalid(Path("metadata").child("resourceVersion"), 0, "must be specified for an update")
+    return errors.invalid(resource.group, resource.plural, call.name, [field_error])

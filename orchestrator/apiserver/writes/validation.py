@@ -6,7 +6,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 
-from orchestrator.api.custom.expressions import Slices, Unfinished
+from orchestrator.api.custom.expressions import SlicedEvaluation, SliceExhausted
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError
@@ -15,58 +15,60 @@ from orchestrator.apiserver.special.ephemeral import validate_ephemeral
 from orchestrator.apiserver.special.resize import validate_resize
 from orchestrator.apiserver.writes.write import Write
 
-EVENTS = "events.k8s.io"
+EVENTS_GROUP = "events.k8s.io"
 
 
-def validate(write: Write, earlier: Sequence[FieldError] = ()) -> None:
+def validate_write(write: Write, earlier_errors: Sequence[FieldError] = ()) -> None:
     """Validate the object by the rules of its kind, and add their warnings to the response. Raises Invalid with all
-    errors, of which ``earlier`` are the first."""
+    errors, of which ``earlier_errors`` are the first."""
     assert write.new is not None
-    found = _faults(write, write.new, write.old)
-    if found or earlier:
+    field_errors = _collect_field_errors(write, write.new, write.old)
+    if field_errors or earlier_errors:
         resource = write.plan.stored
-        raise errors.invalid(resource.group, resource.kind, write.new["metadata"].get("name", ""), [*earlier, *found])
-    its = rules_of(write.plan.checked)
-    if its.warn is not None and write.call.subresource in ("", "scale"):
-        write.call.warnings.extend(its.warnings(write.new, write.old))
-    elif its.warn_status is not None and write.call.subresource == "status":
-        write.call.warnings.extend(its.warn_status(write.new))
+        raise errors.invalid(
+            resource.group, resource.kind, write.new["metadata"].get("name", ""), [*earlier_errors, *field_errors]
+        )
+    rules = rules_of(write.plan.checked)
+    if rules.warn is not None and write.call.subresource in ("", "scale"):
+        write.call.warnings.extend(rules.warnings(write.new, write.old))
+    elif rules.warn_status is not None and write.call.subresource == "status":
+        write.call.warnings.extend(rules.warn_status(write.new))
 
 
-def _faults(write: Write, new: Object, old: Object | None) -> list[FieldError]:
+def _collect_field_errors(write: Write, new: Object, old: Object | None) -> list[FieldError]:
     if old is None:
         return rules_of(write.resource).validate(new)
-    its = rules_of(write.plan.checked)
+    rules = rules_of(write.plan.checked)
     match write.call.subresource:
         case "status" | "approval":
-            return its.validate_status(new, old)
+            return rules.validate_status(new, old)
         case "ephemeralcontainers":
             return validate_ephemeral(new, old)
         case "resize":
             return validate_resize(new, old)
-    if write.resource.group == EVENTS:
-        its = rules_of(write.resource)  # This group refuses changes that the core group allows.
-    return its.validate_update(new, old)
+    if write.resource.group == EVENTS_GROUP:
+        rules = rules_of(write.resource)  # This group refuses changes that the core group allows.
+    return rules.validate_update(new, old)
 
 
-def takes_long(write: Write) -> bool:
+def needs_sliced_validation(write: Write) -> bool:
     """Try to validate a custom object in one slice. Returns True if it needs ``validate_in_slices``. Raises Invalid."""
     try:
-        with Slices():
-            validate(write)
-    except Unfinished:
+        with SlicedEvaluation():
+            validate_write(write)
+    except SliceExhausted:
         return True
     return False
 
 
 async def validate_in_slices(write: Write) -> None:
-    """``validate``, with a turn for other requests after each slice."""
-    slices = Slices()
+    """Run ``validate_write`` in time slices, and let other requests run after each slice."""
+    slices = SlicedEvaluation()
     while True:
         try:
             with slices:
-                validate(write)
+                validate_write(write)
             return
-        except Unfinished:
-            for _ in slices.rest():
+        except SliceExhausted:
+            for _ in slices.evaluate_remaining():
                 await asyncio.sleep(0)

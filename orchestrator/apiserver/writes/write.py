@@ -1,4 +1,5 @@
-"""``Write``, the state of a write from its request to its commit; ``Action`` and ``Plan`` describe a kind of write."""
+"""``Write``, the state of a write from its request to its commit; ``WriteAction`` and ``Plan`` describe a kind of
+write."""
 
 from __future__ import annotations
 
@@ -10,20 +11,20 @@ from typing import Any, Generic, Protocol, TypeVar
 import msgspec
 
 from actors import Trace
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.encoded import Encoded, Object
-from orchestrator.apiserver.admission.matching.reinvocation import Invoked
-from orchestrator.apiserver.call import Call, failure
-from orchestrator.apiserver.versions import Form
-from orchestrator.apiserver.writes.cache_keys import Alike, Seen
-from orchestrator.apiserver.writes.pieces import Step
+from orchestrator.apimachinery.encoded import EncodedObject, Object
+from orchestrator.apiserver.admission.matching.reinvocation import ReinvocationState
+from orchestrator.apiserver.call import Call, error_response
+from orchestrator.apiserver.versions import VersionConversion
+from orchestrator.apiserver.writes.cache_keys import CacheKey, TemplateSpec
+from orchestrator.apiserver.writes.pieces import PathStep
 from orchestrator.client.protocol import Response
 from orchestrator.store.protocol import AFTER, Change, Value
 
 T = TypeVar("T")
-_AFTER = str(AFTER).encode()
+_AFTER_BYTES = str(AFTER).encode()
 
 
 class Operation(StrEnum):
@@ -35,18 +36,18 @@ class Operation(StrEnum):
     CONNECT = "CONNECT"
 
 
-Verb = Callable[[Call, Object | None, Catalog], Object]
+VerbFunction = Callable[[Call, Object | None, ResourceCatalog], Object]
 """From the request and the current object (None: there is none) to the object that the caller asks for. Pure: neither
 argument is changed. Raises ``StatusError``."""
 
 
-class Action(msgspec.Struct, frozen=True, gc=False):
-    """One row of ``table``: how a verb, or a subresource, changes the stored object."""
+class WriteAction(msgspec.Struct, frozen=True, gc=False):
+    """One row of ``actions``: how a verb, or a subresource, changes the stored object."""
 
     operation: Operation
-    verb: Verb | None = None
+    verb: VerbFunction | None = None
     """Builds the requested object; None if the request has no object, as for a delete."""
-    fold: Callable[[Write, Catalog], None] | None = None
+    fold: Callable[[Write, ResourceCatalog], None] | None = None
     """Applies the admitted object to the stored object, if the two are of different kinds (a Binding, a Scale)."""
     creates: bool = False
     """Whether the request is a POST of a new object, which is refused if the object exists."""
@@ -54,10 +55,10 @@ class Action(msgspec.Struct, frozen=True, gc=False):
     """Whether the object is prepared and validated by the rules of its kind."""
     encodes: bool = True
     """Whether the object has to be encoded; False if ``fold`` has made the change, or if nothing is stored."""
-    respond: Callable[[Write, Encoded], Response | None] | None = None
+    respond: Callable[[Write, EncodedObject], Response | None] | None = None
     """Makes the response from the committed object. None, or a result of None: the response is the object itself."""
     glances: bool = False
-    """``fold`` needs only what ``Known.glance`` decodes of the current object."""
+    """``fold`` needs only what ``LastValueCache.decode_partially`` decodes of the current object."""
 
 
 class Plan(msgspec.Struct, frozen=True, eq=False):
@@ -66,7 +67,7 @@ class Plan(msgspec.Struct, frozen=True, eq=False):
     resource: Resource
     stored: Resource
     """The resource in the version in which its objects are stored."""
-    form: Form | None
+    form: VersionConversion | None
     """Converts between the requested and the stored version; None if they are the same, or if a webhook converts."""
     checked: Resource
     """The resource whose rules validate the object: a custom kind's in the requested version, else the stored one."""
@@ -74,12 +75,12 @@ class Plan(msgspec.Struct, frozen=True, eq=False):
     """Whether any admission plugin handles these writes."""
     steps: tuple[tuple[WaitCondition | None, StageFunction], ...]
     """The stages before quota and commit, in order: each stage's wait condition (None: never waits) and function."""
-    alike: Alike | None
-    """The fields in which equal writes differ (``cache.ALIKE``); None if results are not reused."""
-    own: tuple[Step, ...]
-    """The paths in ``alike.texts``, compiled for ``take_out``."""
-    kept: tuple[Step, ...]
-    """The paths in ``alike.kept``, compiled for ``take_out``."""
+    alike: TemplateSpec | None
+    """The fields in which equal writes differ (``cache.TEMPLATE_SPECS``); None if results are not reused."""
+    own: tuple[PathStep, ...]
+    """The paths in ``alike.texts``, compiled for ``extract_placeholders``."""
+    kept: tuple[PathStep, ...]
+    """The paths in ``alike.kept``, compiled for ``extract_placeholders``."""
     auditors: tuple[Auditor, ...]
     mirrored: bool
     """Whether the server keeps decoded copies of the kind (``Mirror``)."""
@@ -105,7 +106,7 @@ class Write(msgspec.Struct, gc=False, eq=False):
     """
 
     call: Call
-    action: Action
+    action: WriteAction
     plan: Plan
     """The stages that apply to this write."""
     key: str
@@ -134,9 +135,9 @@ class Write(msgspec.Struct, gc=False, eq=False):
     """The object that admission sees; from the stage ``stored_version`` on, the object as it is stored."""
     reinvokes: bool = False
     """Whether a mutating webhook or policy changed ``new``, so that the mutating plugins run a second time."""
-    invoked: Invoked | None = None
+    invoked: ReinvocationState | None = None
     """The mutating webhooks that were called."""
-    policies: Invoked | None = None
+    policies: ReinvocationState | None = None
     """The mutating policies that were run."""
     annotations: dict[str, str] | None = None
     """What admission adds to the audit record of the request."""
@@ -147,22 +148,22 @@ class Write(msgspec.Struct, gc=False, eq=False):
     release: Callable[[], None] | None = None
     """Gives back the addresses and ports that were reserved for the object."""
     view: int = 0
-    """The value of the counter ``AddressRanges.view`` when the Service's addresses and ports were reserved. If the
+    """The value of the counter ``AllocationGuard.epoch`` when the Service's addresses and ports were reserved. If the
     counter has changed by the commit, the write starts again."""
-    result: Encoded | None = None
+    result: EncodedObject | None = None
     """The object as it is stored."""
-    shown: Encoded | None = None
+    shown: EncodedObject | None = None
     """The object in the requested version, if a webhook converts it. None: the response is made from ``result``."""
     views: dict[tuple[int, str], tuple[Object, Object]] | None = None
     """Objects converted to another API version for admission webhooks, each paired with its unconverted source. The key
     is the ``id()`` of the source and the target apiVersion."""
     change: Change | None = None
     """What is committed; None: nothing changes."""
-    marked: Encoded | None = None
+    marked: EncodedObject | None = None
     """For a pod that is removed immediately: the pod with a deletionTimestamp, which is committed first so that
     watchers see it. The write then starts again to remove the pod."""
-    seen: Seen | None = None
-    """The write's key and per-object strings for ``cache.EqualWrites``; None if the cache does not apply."""
+    seen: CacheKey | None = None
+    """The write's key and per-object strings for the ``WriteTemplateCache``; None if the cache does not apply."""
 
     @property
     def resource(self) -> Resource:
@@ -176,8 +177,8 @@ class Write(msgspec.Struct, gc=False, eq=False):
             return name
         return self.new["metadata"].get("generateName") or ""
 
-    def forbidden(self, why: str) -> errors.StatusError:
-        return self.call.forbidden(why, self.name)
+    def build_forbidden_error(self, reason: str) -> errors.StatusError:
+        return self.call.forbidden(reason, self.name)
 
     def annotate(self, key: str, value: str) -> None:
         """Add to the audit record of the request. The first value of a key stays."""
@@ -186,39 +187,39 @@ class Write(msgspec.Struct, gc=False, eq=False):
         self.annotations.setdefault(key, value)
 
     @property
-    def unanswered(self) -> bool:
+    def is_pending(self) -> bool:
         assert self.answers is not None
         return self.answers.responses[self.position] is None
 
     @property
-    def is_sure(self) -> bool:
+    def is_result_reliable(self) -> bool:
         """Whether the result can be trusted although ``current`` may be stale. The store checks the revision of each
         change. A dry run, or a write that changes nothing, never reaches the store, so it needs a fresh read."""
         return self.fresh or self.current is None or (self.change is not None and not self.call.options.dry_run)
 
-    def take(self, value: Value | None) -> None:
+    def set_fresh_value(self, value: Value | None) -> None:
         """Make the freshly read ``value`` current. Restarts the write if its stages have run on another revision."""
-        seen = 0 if self.current is None else self.current.mod_revision
-        if self.stage and seen != (0 if value is None else value.mod_revision):
+        previous_revision = 0 if self.current is None else self.current.mod_revision
+        if self.stage and previous_revision != (0 if value is None else value.mod_revision):
             self.restart()
         self.current, self.fresh = value, True
 
-    def follow(self, before: Write) -> None:
-        """Base this write on the uncommitted result of ``before``, if that write updates the object."""
-        current, change, made = before.current, before.change, before.result
-        if current is None or change is None or change.parts is None or made is None:
+    def build_on(self, predecessor: Write) -> None:
+        """Base this write on the uncommitted result of ``predecessor``, if that write updates the object."""
+        current, change, result = predecessor.current, predecessor.change, predecessor.result
+        if current is None or change is None or change.parts is None or result is None:
             return
-        if _AFTER in self.call.request.body:
+        if _AFTER_BYTES in self.call.request.body:
             return  # the client may have sent the sentinel ``AFTER`` as its revision, which must be refused
         fields = current.fields if change.fields is None else change.fields
         self.current = Value(
-            current.key, made.parts(), AFTER, current.create_revision, current.version + 1, fields, change.lease
+            current.key, result.parts(), AFTER, current.create_revision, current.version + 1, fields, change.lease
         )
-        self.fresh, self.before = False, before
+        self.fresh, self.before = False, predecessor
 
     def restart(self) -> None:
         """Begin again with the first stage."""
-        self.give_back()
+        self.release_reservations()
         if self.generated:
             self.names += 1
             self.key = self.key[: self.key.rindex("/") + 1]
@@ -228,28 +229,28 @@ class Write(msgspec.Struct, gc=False, eq=False):
         self.seen = self.shown = self.views = None
         self.call.warnings.clear()
 
-    def give_back(self) -> None:
+    def release_reservations(self) -> None:
         """Release the addresses and ports that were reserved for the object. The second call does nothing."""
         release, self.release = self.release, None
         if release is not None:
             release()
 
-    def answer(self, response: Response) -> None:
+    def respond(self, response: Response) -> None:
         if self.release is not None:
-            self.give_back()
+            self.release_reservations()
         for auditor in self.plan.auditors:
             auditor(self, response)
         assert self.answers is not None
         self.answers.put(self.position, response)
 
-    def refuse(self, error: errors.StatusError) -> None:
-        self.answer(failure(error, self.call.warnings))
+    def reject(self, error: errors.StatusError) -> None:
+        self.respond(error_response(error, self.call.warnings))
 
 
-Admit = Callable[[Call, Action], Awaitable[Object]]
-"""Runs admission for a request that stores nothing: ``Stages.admitted``."""
-Submit = Callable[[Call, Action], Awaitable[Response]]
-"""Performs an additional write while a request is served: ``Requests.submit``."""
+Admit = Callable[[Call, WriteAction], Awaitable[Object]]
+"""Runs admission for a request that stores nothing: ``WritePipeline.admit_without_storing``."""
+Submit = Callable[[Call, WriteAction], Awaitable[Response]]
+"""Performs an additional write while a request is served: ``RequestDispatcher.submit``."""
 
 
 StageFunction = Callable[[Write], Awaitable[None] | None]
@@ -261,23 +262,24 @@ Auditor = Callable[[Write, Response], None]
 
 
 class Answers(Generic[T]):
-    """The responses to the requests of one message. When the last one is there, ``done`` gets what ``make`` returns."""
+    """Collects the responses to the requests of one message. When the last response arrives, ``done`` gets what
+    ``build_result`` returns."""
 
-    __slots__ = ("_left", "_make", "_slot", "done", "records", "responses", "trace")
+    __slots__ = ("_build_result", "_release_slot", "_remaining", "done", "records", "responses", "trace")
 
     def __init__(
         self,
         count: int,
-        make: Callable[[list[Response]], T],
+        build_result: Callable[[list[Response]], T],
         trace: Trace | None,
-        slot: Callable[[], None] | None = None,
+        release_slot: Callable[[], None] | None = None,
     ) -> None:
-        """``slot`` gives back the concurrency slot of the message."""
-        self._slot = slot
+        """Expect ``count`` responses. ``release_slot`` releases the concurrency slot of the message."""
+        self._release_slot = release_slot
         self.records: Sequence[Any] | None = None
         """The audit records of the requests; None without an audit log."""
-        self._left = count
-        self._make = make
+        self._remaining = count
+        self._build_result = build_result
         self.responses: list[Response] = [None] * count  # type: ignore[list-item]  # filled before anybody reads it
         self.trace = trace
         """The trace of the message, which is recorded as the cause of each change."""
@@ -286,18 +288,18 @@ class Answers(Generic[T]):
     def release_slot(self) -> None:
         """Release the message's concurrency slot if it has only one request, which now waits for an external
         service."""
-        if self._slot is not None and len(self.responses) == 1:
-            self._slot()
+        if self._release_slot is not None and len(self.responses) == 1:
+            self._release_slot()
 
     def put(self, position: int, response: Response) -> None:
         self.responses[position] = response
-        self._left -= 1
-        if not self._left:
-            made = self._make(self.responses)
+        self._remaining -= 1
+        if not self._remaining:
+            result = self._build_result(self.responses)
             if not self.done.done():  # the caller may have given up
-                self.done.set_result(made)
+                self.done.set_result(result)
 
 
-def changed_parts(new: Encoded, old: Value) -> tuple[bytes | None, ...]:
+def diff_parts(new: EncodedObject, old: Value) -> tuple[bytes | None, ...]:
     """The encoded parts of ``new`` (metadata, status and the rest), with None for each that equals the stored part."""
     return tuple([None if part == before else part for part, before in zip(new.parts(), old.parts, strict=True)])

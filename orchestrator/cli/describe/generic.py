@@ -8,17 +8,17 @@ from typing import Any
 
 from orchestrator.cli.describe.page import (
     NONE,
-    Page,
-    event_table,
-    labels_and_annotations,
-    name_and_namespace,
-    shortened,
-    stamp,
+    DescribePage,
+    add_event_table,
+    add_labels_and_annotations,
+    add_name_and_namespace,
+    format_timestamp,
+    truncate_line,
 )
 
 Object = dict[str, Any]
-HIDDEN = ("apiVersion", "kind", "metadata")
-VERBATIM = frozenset(
+HIDDEN_FIELDS = ("apiVersion", "kind", "metadata")
+VERBATIM_KEY_MAPS = frozenset(
     (
         *("data", "binaryData", "stringData", "labels", "annotations", "matchLabels", "nodeSelector", "parameters"),
         *("hard", "used", "requests", "limits", "capacity"),
@@ -27,54 +27,54 @@ VERBATIM = frozenset(
 """Maps with keys that users choose; these keys are printed unchanged."""
 
 
-def describe(obj: Object, events: Sequence[Object], now: float) -> list[str]:
-    page = Page()
-    name_and_namespace(page, obj)
-    labels_and_annotations(page, obj)
-    page.field("Kind", f"{obj.get('kind', '')} ({obj.get('apiVersion', '')})")
-    page.field("CreationTimestamp", stamp(obj["metadata"].get("creationTimestamp")))
+def describe_object(obj: Object, events: Sequence[Object], now: float) -> list[str]:
+    page = DescribePage()
+    add_name_and_namespace(page, obj)
+    add_labels_and_annotations(page, obj)
+    page.add_field("Kind", f"{obj.get('kind', '')} ({obj.get('apiVersion', '')})")
+    page.add_field("CreationTimestamp", format_timestamp(obj["metadata"].get("creationTimestamp")))
     for key, value in obj.items():
-        if key in HIDDEN:
+        if key in HIDDEN_FIELDS:
             continue
         if obj.get("kind") == "Secret" and key in ("data", "stringData"):
-            value = {name: f"{size(content)} bytes" for name, content in value.items()}
-        add(page, key, value)
-    event_table(page, events, now)
-    return page.lines()
+            value = {name: f"{compute_decoded_size(content)} bytes" for name, content in value.items()}
+        add_field(page, key, value)
+    add_event_table(page, events, now)
+    return page.render_lines()
 
 
-def size(content: str) -> int:
+def compute_decoded_size(content: str) -> int:
     try:
         return len(b64decode(content))
     except ValueError:
         return len(content)
 
 
-def title(key: str) -> str:
-    """``replicas`` -> ``Replicas``, ``clusterIP`` -> ``Cluster IP``."""
-    words = ""
+def format_field_title(key: str) -> str:
+    """Turn a field name into a title: ``replicas`` -> ``Replicas``, ``clusterIP`` -> ``Cluster IP``."""
+    text = ""
     for index, character in enumerate(key):
         before = key[index - 1] if index else ""
-        words += f" {character}" if character.isupper() and before.islower() else character
-    return words[:1].upper() + words[1:]
+        text += f" {character}" if character.isupper() and before.islower() else character
+    return text[:1].upper() + text[1:]
 
 
-def add(page: Page, key: str, value: Any, *, verbatim: bool = False) -> None:
-    label = key if verbatim else title(key)
+def add_field(page: DescribePage, key: str, value: Any, *, verbatim: bool = False) -> None:
+    label = key if verbatim else format_field_title(key)
     if isinstance(value, dict | list) and value:
-        page.block(label, nested(value, verbatim=key in VERBATIM))
+        page.add_block(label, format_nested_value(value, verbatim=key in VERBATIM_KEY_MAPS))
     else:
-        page.field(label, NONE if value in (None, {}, []) else shortened(str(value)))
+        page.add_field(label, NONE if value in (None, {}, []) else truncate_line(str(value)))
 
 
-def nested(value: Any, *, verbatim: bool = False) -> list[str]:
+def format_nested_value(value: Any, *, verbatim: bool = False) -> list[str]:
     if isinstance(value, dict):
-        page = Page()
+        page = DescribePage()
         for key, item in value.items():
-            add(page, key, item, verbatim=verbatim)
-        return page.lines()
+            add_field(page, key, item, verbatim=verbatim)
+        return page.render_lines()
     lines: list[str] = []
     for item in value:
-        shown = nested(item) if isinstance(item, dict | list) else [shortened(str(item))]
-        lines += [("- " if index == 0 else "  ") + line for index, line in enumerate(shown)]
+        item_lines = format_nested_value(item) if isinstance(item, dict | list) else [truncate_line(str(item))]
+        lines += [("- " if index == 0 else "  ") + line for index, line in enumerate(item_lines)]
     return lines

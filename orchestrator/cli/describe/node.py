@@ -7,72 +7,77 @@ from typing import Any
 
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.cli.describe.page import (
-    Page,
-    conditions,
-    event_table,
-    labels_and_annotations,
-    name_and_namespace,
-    ruled,
-    stamp,
+    DescribePage,
+    add_event_table,
+    add_labels_and_annotations,
+    add_name_and_namespace,
+    format_conditions,
+    format_timestamp,
+    format_underlined_table,
 )
-from orchestrator.cli.show.rows import age
+from orchestrator.cli.show.rows import format_age
 
 Object = dict[str, Any]
-ROLE = "node-role.kubernetes.io/"
-COLUMNS = [("Type", "type"), ("Status", "status"), ("LastHeartbeatTime", "lastHeartbeatTime"),
+ROLE_LABEL_PREFIX = "node-role.kubernetes.io/"
+CONDITION_COLUMNS = [("Type", "type"), ("Status", "status"), ("LastHeartbeatTime", "lastHeartbeatTime"),
            ("LastTransitionTime", "lastTransitionTime"), ("Reason", "reason"), ("Message", "message")]  # fmt: skip
-FACTS = (("Machine ID", "machineID"), ("Kernel Version", "kernelVersion"), ("OS Image", "osImage"),
+SYSTEM_INFO_FIELDS = (("Machine ID", "machineID"), ("Kernel Version", "kernelVersion"), ("OS Image", "osImage"),
          ("Operating System", "operatingSystem"), ("Architecture", "architecture"),
          ("Container Runtime Version", "containerRuntimeVersion"), ("Kubelet Version", "kubeletVersion"))  # fmt: skip
 
 
-def describe(
+def describe_node(
     node: Object, lease: Object | None, pods: Sequence[Object], events: Sequence[Object], now: float
 ) -> list[str]:
     spec, status = node["spec"], node.get("status") or {}
-    page = Page()
-    name_and_namespace(page, node)
+    page = DescribePage()
+    add_name_and_namespace(page, node)
     labels = node["metadata"].get("labels") or {}
-    page.field("Roles", ",".join(sorted(key.removeprefix(ROLE) for key in labels if key.startswith(ROLE))))
-    labels_and_annotations(page, node)
-    page.field("CreationTimestamp", stamp(node["metadata"].get("creationTimestamp")))
-    page.many("Taints", [taint(entry) for entry in spec.get("taints") or ()])
-    page.field("Unschedulable", "true" if spec.get("unschedulable") else "false")
+    page.add_field(
+        "Roles",
+        ",".join(sorted(key.removeprefix(ROLE_LABEL_PREFIX) for key in labels if key.startswith(ROLE_LABEL_PREFIX))),
+    )
+    add_labels_and_annotations(page, node)
+    page.add_field("CreationTimestamp", format_timestamp(node["metadata"].get("creationTimestamp")))
+    page.add_list("Taints", [format_taint(entry) for entry in spec.get("taints") or ()])
+    page.add_field("Unschedulable", "true" if spec.get("unschedulable") else "false")
     renewed = ((lease or {}).get("spec") or {}).get("renewTime")
-    page.field("Lease", f"renewed {stamp(renewed)}" if renewed else None)
-    page.block("Conditions", conditions(status.get("conditions"), COLUMNS))
-    page.many("Addresses", [f"{entry['type']}: {entry['address']}" for entry in status.get("addresses") or ()])
-    page.pairs("Capacity", status.get("capacity"), joint=": ")
-    page.pairs("Allocatable", status.get("allocatable"), joint=": ")
-    facts = status.get("nodeInfo") or {}
-    page.many("System Info", [f"{label}: {facts[field]}" for label, field in FACTS if facts.get(field)])
+    page.add_field("Lease", f"renewed {format_timestamp(renewed)}" if renewed else None)
+    page.add_block("Conditions", format_conditions(status.get("conditions"), CONDITION_COLUMNS))
+    page.add_list("Addresses", [f"{entry['type']}: {entry['address']}" for entry in status.get("addresses") or ()])
+    page.add_map("Capacity", status.get("capacity"), separator=": ")
+    page.add_map("Allocatable", status.get("allocatable"), separator=": ")
+    node_info = status.get("nodeInfo") or {}
+    page.add_list(
+        "System Info", [f"{label}: {node_info[field]}" for label, field in SYSTEM_INFO_FIELDS if node_info.get(field)]
+    )
     active = [pod for pod in pods if (pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")]
-    room = status.get("allocatable") or {}
-    page.block(f"Non-terminated Pods ({len(active)} in total)", pod_rows(active, room, now))
-    page.block("Allocated resources", allocated(active, room))
-    event_table(page, events, now)
-    return page.lines()
+    allocatable = status.get("allocatable") or {}
+    page.add_block(f"Non-terminated Pods ({len(active)} in total)", format_pod_table(active, allocatable, now))
+    page.add_block("Allocated resources", format_allocated_resources(active, allocatable))
+    add_event_table(page, events, now)
+    return page.render_lines()
 
 
-def taint(entry: Object) -> str:
+def format_taint(entry: Object) -> str:
     value = f"={entry['value']}" if entry.get("value") else ""
     return f"{entry['key']}{value}:{entry['effect']}"
 
 
-def asked(pod: Object, field: str, resource: str) -> int:
+def sum_pod_resource(pod: Object, field: str, resource: str) -> int:
     """A pod's requests or limits (``field``) in thousandths: the sum of its containers, or a larger init container."""
     spec = pod["spec"]
 
-    def of(entry: Object) -> int:
+    def read_container_milli(entry: Object) -> int:
         amount = ((entry.get("resources") or {}).get(field) or {}).get(resource)
         return Quantity.parse(amount).milli() if amount is not None else 0
 
-    together = sum(of(entry) for entry in spec.get("containers") or ())
-    return max([together, *(of(entry) for entry in spec.get("initContainers") or ())])
+    containers_total = sum(read_container_milli(entry) for entry in spec.get("containers") or ())
+    return max([containers_total, *(read_container_milli(entry) for entry in spec.get("initContainers") or ())])
 
 
-def amount(milli: int, resource: str, room: Object) -> str:
-    total = Quantity.parse(room.get(resource, "0")).milli()
+def format_resource_amount(milli: int, resource: str, allocatable: Object) -> str:
+    total = Quantity.parse(allocatable.get(resource, "0")).milli()
     share = f" ({100 * milli // total}%)" if total else ""
     if resource == "cpu":
         text = str(milli // 1000) if milli % 1000 == 0 else f"{milli}m"
@@ -81,22 +86,22 @@ def amount(milli: int, resource: str, room: Object) -> str:
     return text + share
 
 
-def pod_rows(pods: Sequence[Object], room: Object, now: float) -> list[str]:
+def format_pod_table(pods: Sequence[Object], allocatable: Object, now: float) -> list[str]:
     rows = [["Namespace", "Name", "CPU Requests", "CPU Limits", "Memory Requests", "Memory Limits", "Age"]]
     for pod in pods:
         cells = [
-            amount(asked(pod, field, name), name, room)
+            format_resource_amount(sum_pod_resource(pod, field, name), name, allocatable)
             for name in ("cpu", "memory")
             for field in ("requests", "limits")
         ]
         metadata = pod["metadata"]
-        rows.append([metadata["namespace"], metadata["name"], *cells, age(metadata, now)])
-    return ruled(rows) if len(rows) > 1 else []
+        rows.append([metadata["namespace"], metadata["name"], *cells, format_age(metadata, now)])
+    return format_underlined_table(rows) if len(rows) > 1 else []
 
 
-def allocated(pods: Sequence[Object], room: Object) -> list[str]:
+def format_allocated_resources(pods: Sequence[Object], allocatable: Object) -> list[str]:
     rows = [["Resource", "Requests", "Limits"]]
     for name in ("cpu", "memory", "ephemeral-storage"):
-        sums = [sum(asked(pod, field, name) for pod in pods) for field in ("requests", "limits")]
-        rows.append([name, *(amount(total, name, room) for total in sums)])
-    return ruled(rows)
+        sums = [sum(sum_pod_resource(pod, field, name) for pod in pods) for field in ("requests", "limits")]
+        rows.append([name, *(format_resource_amount(total, name, allocatable) for total in sums)])
+    return format_underlined_table(rows)

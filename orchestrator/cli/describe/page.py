@@ -8,112 +8,117 @@ from typing import Any
 
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.cli.show import event_rows
-from orchestrator.cli.show.table import table
+from orchestrator.cli.show.table import format_table
 
 Object = dict[str, Any]
 GAP = 2
 NONE = "<none>"
 
 
-class Page:
-    """Collects fields and blocks; ``lines`` aligns the values of all fields in one column."""
+class DescribePage:
+    """Collects fields and blocks; ``render_lines`` aligns the values of all fields in one column."""
 
     def __init__(self) -> None:
         self._fields: list[tuple[str, str | Sequence[str] | None]] = []
 
-    def field(self, label: str, value: Any) -> None:
+    def add_field(self, label: str, value: Any) -> None:
         self._fields.append((label, NONE if value in (None, "") else str(value)))
 
-    def pairs(self, label: str, values: Mapping[str, Any] | None, joint: str = "=") -> None:
+    def add_map(self, label: str, values: Mapping[str, Any] | None, separator: str = "=") -> None:
         """A map with one entry per line."""
-        self.many(label, [f"{key}{joint}{shortened(str(value))}" for key, value in sorted((values or {}).items())])
+        self.add_list(
+            label, [f"{key}{separator}{truncate_line(str(value))}" for key, value in sorted((values or {}).items())]
+        )
 
-    def many(self, label: str, values: Sequence[str]) -> None:
+    def add_list(self, label: str, values: Sequence[str]) -> None:
         self._fields.append((label, list(values) or [NONE]))
 
-    def block(self, label: str, lines: Iterable[str]) -> None:
+    def add_block(self, label: str, lines: Iterable[str]) -> None:
         """A heading with indented lines below it, or with ``<none>`` beside it."""
-        found = list(lines)
-        if not found:
-            self.field(label, NONE)
+        block_lines = list(lines)
+        if not block_lines:
+            self.add_field(label, NONE)
             return
         self._fields.append((f"{label}:", None))
-        self._fields.extend((f"  {line}", None) for line in found)
+        self._fields.extend((f"  {line}", None) for line in block_lines)
 
-    def lines(self) -> list[str]:
+    def render_lines(self) -> list[str]:
         width = max((len(label) for label, value in self._fields if value is not None), default=0) + 1 + GAP
-        shown: list[str] = []
+        output: list[str] = []
         for label, value in self._fields:
             if value is None:
-                shown.append(label.rstrip())
+                output.append(label.rstrip())
                 continue
             first, *rest = [value] if isinstance(value, str) else value
-            shown.append(f"{label}:".ljust(width) + first)
-            shown += [" " * width + line for line in rest]
-        return [line.rstrip() for line in shown]
+            output.append(f"{label}:".ljust(width) + first)
+            output += [" " * width + line for line in rest]
+        return [line.rstrip() for line in output]
 
 
-def shortened(text: str, limit: int = 200) -> str:
+def truncate_line(text: str, limit: int = 200) -> str:
     line = text.replace("\n", "\\n")
     return line if len(line) <= limit else f"{line[:limit]}..."
 
 
-def stamp(text: str | None) -> str:
+def format_timestamp(text: str | None) -> str:
     """Format a timestamp as ``Mon, 02 Jan 2026 03:04:05 +0000``."""
     if not text:
         return "<unset>"
     return datetime.fromtimestamp(parse_time(text), UTC).strftime("%a, %d %b %Y %H:%M:%S +0000")
 
 
-def ruled(rows: Sequence[Sequence[str]]) -> list[str]:
+def format_underlined_table(rows: Sequence[Sequence[str]]) -> list[str]:
     """A table whose header is underlined."""
     header, *body = rows
-    return table([header, ["-" * len(cell) for cell in header], *body], gap=GAP)
+    return format_table([header, ["-" * len(cell) for cell in header], *body], gap=GAP)
 
 
-def conditions(found: Sequence[Object] | None, columns: Sequence[tuple[str, str]]) -> list[str]:
+def format_conditions(entries: Sequence[Object] | None, columns: Sequence[tuple[str, str]]) -> list[str]:
     """A table of an object's conditions. ``columns`` are pairs of heading and field."""
-    if not found:
+    if not entries:
         return []
     rows = [[heading for heading, _ in columns]]
-    for entry in found:
+    for entry in entries:
         cells = [str(entry.get(field) or "") for _, field in columns]
         rows.append(
-            [stamp(cell) if field.endswith("Time") else cell for cell, (_, field) in zip(cells, columns, strict=True)]
+            [
+                format_timestamp(cell) if field.endswith("Time") else cell
+                for cell, (_, field) in zip(cells, columns, strict=True)
+            ]
         )
-    return ruled(rows)
+    return format_underlined_table(rows)
 
 
-def name_and_namespace(page: Page, obj: Object) -> None:
+def add_name_and_namespace(page: DescribePage, obj: Object) -> None:
     metadata = obj["metadata"]
-    page.field("Name", metadata["name"])
+    page.add_field("Name", metadata["name"])
     if metadata.get("namespace"):
-        page.field("Namespace", metadata["namespace"])
+        page.add_field("Namespace", metadata["namespace"])
 
 
-def labels_and_annotations(page: Page, obj: Object) -> None:
+def add_labels_and_annotations(page: DescribePage, obj: Object) -> None:
     metadata = obj["metadata"]
-    page.pairs("Labels", metadata.get("labels"))
+    page.add_map("Labels", metadata.get("labels"))
     hidden = "kubectl.kubernetes.io/last-applied-configuration"
     annotations = {key: value for key, value in (metadata.get("annotations") or {}).items() if key != hidden}
-    page.pairs("Annotations", annotations, joint=": ")
+    page.add_map("Annotations", annotations, separator=": ")
 
 
-def controller(obj: Object) -> str:
+def format_controller_owner(obj: Object) -> str:
     owners = [owner for owner in obj["metadata"].get("ownerReferences") or () if owner.get("controller")]
     return f"{owners[0]['kind']}/{owners[0]['name']}" if owners else ""
 
 
-def event_table(page: Page, found: Sequence[Object], now: float) -> None:
+def add_event_table(page: DescribePage, events: Sequence[Object], now: float) -> None:
     rows = [["Type", "Reason", "Age", "From", "Message"]]
-    for event in sorted(found, key=event_rows.when):
+    for event in sorted(events, key=event_rows.event_sort_key):
         rows.append(
             [
                 event.get("type", ""),
                 event.get("reason", ""),
-                event_rows.age(event, now),
-                event_rows.reporter(event),
-                event_rows.message(event),
+                event_rows.format_event_age(event, now),
+                event_rows.get_event_source(event),
+                event_rows.format_event_message(event),
             ]
         )
-    page.block("Events", ruled(rows) if len(rows) > 1 else [])
+    page.add_block("Events", format_underlined_table(rows) if len(rows) > 1 else [])

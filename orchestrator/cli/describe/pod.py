@@ -6,64 +6,70 @@ from collections.abc import Sequence
 from typing import Any
 
 from orchestrator.cli.describe.page import (
-    Page,
-    conditions,
-    controller,
-    event_table,
-    labels_and_annotations,
-    name_and_namespace,
-    ruled,
-    stamp,
+    DescribePage,
+    add_event_table,
+    add_labels_and_annotations,
+    add_name_and_namespace,
+    format_conditions,
+    format_controller_owner,
+    format_timestamp,
+    format_underlined_table,
 )
-from orchestrator.cli.describe.template import containers, placement, volumes
+from orchestrator.cli.describe.template import add_placement_fields, format_containers, format_volumes
 
 Object = dict[str, Any]
 
 
-def describe(pod: Object, events: Sequence[Object], now: float) -> list[str]:
+def describe_pod(pod: Object, events: Sequence[Object], now: float) -> list[str]:
     spec, status = pod["spec"], pod.get("status") or {}
-    page = Page()
-    name_and_namespace(page, pod)
-    page.field("Priority", spec.get("priority", 0))
-    page.field("Service Account", spec.get("serviceAccountName"))
+    page = DescribePage()
+    add_name_and_namespace(page, pod)
+    page.add_field("Priority", spec.get("priority", 0))
+    page.add_field("Service Account", spec.get("serviceAccountName"))
     host = status.get("hostIP")
-    page.field("Node", f"{spec['nodeName']}/{host}" if spec.get("nodeName") and host else spec.get("nodeName"))
+    page.add_field("Node", f"{spec['nodeName']}/{host}" if spec.get("nodeName") and host else spec.get("nodeName"))
     if status.get("startTime"):
-        page.field("Start Time", stamp(status["startTime"]))
-    labels_and_annotations(page, pod)
-    page.field("Status", phase(pod, status))
+        page.add_field("Start Time", format_timestamp(status["startTime"]))
+    add_labels_and_annotations(page, pod)
+    page.add_field("Status", format_phase(pod, status))
     for label in ("Reason", "Message"):
         if status.get(label.lower()):
-            page.field(label, status[label.lower()])
-    page.field("IP", status.get("podIP"))
-    page.many("IPs", [entry["ip"] for entry in status.get("podIPs") or ()])
-    if owner := controller(pod):
-        page.field("Controlled By", owner)
+            page.add_field(label, status[label.lower()])
+    page.add_field("IP", status.get("podIP"))
+    page.add_list("IPs", [entry["ip"] for entry in status.get("podIPs") or ()])
+    if owner := format_controller_owner(pod):
+        page.add_field("Controlled By", owner)
     for label, field, statuses in (
         ("Init Containers", "initContainers", "initContainerStatuses"),
         ("Containers", "containers", "containerStatuses"),
         ("Ephemeral Containers", "ephemeralContainers", "ephemeralContainerStatuses"),
     ):
         if spec.get(field):
-            known = {entry["name"]: entry for entry in status.get(statuses) or ()}
-            page.block(label, containers(spec[field], known))
-    page.block("Conditions", pod_conditions(status.get("conditions") or ()))
-    page.block("Volumes", volumes(spec.get("volumes") or ()))
-    page.field("QoS Class", status.get("qosClass"))
-    placement(page, spec)
-    event_table(page, events, now)
-    return page.lines()
+            statuses_by_name = {entry["name"]: entry for entry in status.get(statuses) or ()}
+            page.add_block(label, format_containers(spec[field], statuses_by_name))
+    page.add_block("Conditions", format_pod_conditions(status.get("conditions") or ()))
+    page.add_block("Volumes", format_volumes(spec.get("volumes") or ()))
+    page.add_field("QoS Class", status.get("qosClass"))
+    add_placement_fields(page, spec)
+    add_event_table(page, events, now)
+    return page.render_lines()
 
 
-def phase(pod: Object, status: Object) -> str:
+def format_phase(pod: Object, status: Object) -> str:
     metadata = pod["metadata"]
     if metadata.get("deletionTimestamp"):
         return f"Terminating (grace period {metadata.get('deletionGracePeriodSeconds', 0)}s)"
     return str(status.get("phase", ""))
 
 
-def pod_conditions(found: Sequence[Object]) -> list[str]:
+def format_pod_conditions(entries: Sequence[Object]) -> list[str]:
     """Conditions with reason and message if any has a message, else only type and status."""
-    if any(entry.get("message") for entry in found):
-        return conditions(found, [("Type", "type"), ("Status", "status"), ("Reason", "reason"), ("Message", "message")])
-    return ruled([["Type", "Status"], *([entry["type"], entry["status"]] for entry in found)]) if found else []
+    if any(entry.get("message") for entry in entries):
+        return format_conditions(
+            entries, [("Type", "type"), ("Status", "status"), ("Reason", "reason"), ("Message", "message")]
+        )
+    return (
+        format_underlined_table([["Type", "Status"], *([entry["type"], entry["status"]] for entry in entries)])
+        if entries
+        else []
+    )

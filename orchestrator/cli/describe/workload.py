@@ -5,102 +5,102 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from orchestrator.apimachinery.selectors import selector_text
+from orchestrator.apimachinery.selectors import format_selector
 from orchestrator.cli.describe.page import (
-    Page,
-    conditions,
-    controller,
-    event_table,
-    labels_and_annotations,
-    name_and_namespace,
-    stamp,
+    DescribePage,
+    add_event_table,
+    add_labels_and_annotations,
+    add_name_and_namespace,
+    format_conditions,
+    format_controller_owner,
+    format_timestamp,
 )
-from orchestrator.cli.describe.template import template_lines
+from orchestrator.cli.describe.template import format_pod_template
 
 Object = dict[str, Any]
-COLUMNS = [("Type", "type"), ("Status", "status"), ("Reason", "reason"), ("Message", "message")]
-KINDS = ("Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "Job", "ReplicationController")
+CONDITION_COLUMNS = [("Type", "type"), ("Status", "status"), ("Reason", "reason"), ("Message", "message")]
+WORKLOAD_KINDS = ("Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "Job", "ReplicationController")
 
 
-def describe(obj: Object, owned: Sequence[Object], events: Sequence[Object], now: float) -> list[str]:
-    """``owned``: the ReplicaSets of a Deployment, or the pods of another workload."""
+def describe_workload(obj: Object, owned: Sequence[Object], events: Sequence[Object], now: float) -> list[str]:
+    """Describe a workload. ``owned`` holds the ReplicaSets of a Deployment, or the pods of another workload."""
     spec, status = obj["spec"], obj.get("status") or {}
-    page = Page()
-    name_and_namespace(page, obj)
-    page.field("CreationTimestamp", stamp(obj["metadata"].get("creationTimestamp")))
-    labels_and_annotations(page, obj)
+    page = DescribePage()
+    add_name_and_namespace(page, obj)
+    page.add_field("CreationTimestamp", format_timestamp(obj["metadata"].get("creationTimestamp")))
+    add_labels_and_annotations(page, obj)
     selector = spec.get("selector") or {}
-    plain = obj["kind"] == "ReplicationController"
-    page.field("Selector", selector_text({"matchLabels": selector} if plain else selector))
-    if owner := controller(obj):
-        page.field("Controlled By", owner)
-    counts(page, obj, spec, status)
+    has_plain_selector = obj["kind"] == "ReplicationController"
+    page.add_field("Selector", format_selector({"matchLabels": selector} if has_plain_selector else selector))
+    if owner := format_controller_owner(obj):
+        page.add_field("Controlled By", owner)
+    add_count_fields(page, obj, spec, status)
     if obj["kind"] != "Deployment":
-        page.field("Pods Status", pods_status(owned))
-    body = page.lines() + template_lines(spec.get("template") or {})
-    tail = Page()
-    tail.block("Conditions", conditions(status.get("conditions"), COLUMNS))
+        page.add_field("Pods Status", format_pod_phases(owned))
+    body = page.render_lines() + format_pod_template(spec.get("template") or {})
+    tail = DescribePage()
+    tail.add_block("Conditions", format_conditions(status.get("conditions"), CONDITION_COLUMNS))
     if obj["kind"] == "Deployment":
-        replica_sets(tail, obj, owned)
-    event_table(tail, events, now)
-    return body + tail.lines()
+        add_replica_set_fields(tail, obj, owned)
+    add_event_table(tail, events, now)
+    return body + tail.render_lines()
 
 
-def counts(page: Page, obj: Object, spec: Object, status: Object) -> None:
+def add_count_fields(page: DescribePage, obj: Object, spec: Object, status: Object) -> None:
     kind = obj["kind"]
     if kind == "Deployment":
-        deployment_counts(page, spec, status)
+        add_deployment_fields(page, spec, status)
     elif kind == "DaemonSet":
-        page.field("Desired Number of Nodes Scheduled", status.get("desiredNumberScheduled", 0))
-        page.field("Current Number of Nodes Scheduled", status.get("currentNumberScheduled", 0))
-        page.field("Number of Nodes Scheduled with Up-to-date Pods", status.get("updatedNumberScheduled", 0))
-        page.field("Number of Nodes Scheduled with Available Pods", status.get("numberAvailable", 0))
+        page.add_field("Desired Number of Nodes Scheduled", status.get("desiredNumberScheduled", 0))
+        page.add_field("Current Number of Nodes Scheduled", status.get("currentNumberScheduled", 0))
+        page.add_field("Number of Nodes Scheduled with Up-to-date Pods", status.get("updatedNumberScheduled", 0))
+        page.add_field("Number of Nodes Scheduled with Available Pods", status.get("numberAvailable", 0))
     elif kind == "Job":
-        page.field("Parallelism", spec.get("parallelism", 1))
-        page.field("Completions", spec.get("completions"))
-        page.field("Backoff Limit", spec.get("backoffLimit", 6))
+        page.add_field("Parallelism", spec.get("parallelism", 1))
+        page.add_field("Completions", spec.get("completions"))
+        page.add_field("Backoff Limit", spec.get("backoffLimit", 6))
         for label, field in (("Start Time", "startTime"), ("Completed At", "completionTime")):
             if status.get(field):
-                page.field(label, stamp(status[field]))
+                page.add_field(label, format_timestamp(status[field]))
     else:
-        page.field("Replicas", f"{status.get('replicas', 0)} current / {spec.get('replicas', 1)} desired")
+        page.add_field("Replicas", f"{status.get('replicas', 0)} current / {spec.get('replicas', 1)} desired")
 
 
-def deployment_counts(page: Page, spec: Object, status: Object) -> None:
-    words = [
+def add_deployment_fields(page: DescribePage, spec: Object, status: Object) -> None:
+    labels = [
         ("", "desired"),
         ("updatedReplicas", "updated"),
         ("replicas", "total"),
         ("availableReplicas", "available"),
         ("unavailableReplicas", "unavailable"),
     ]
-    shown = [f"{status.get(field, 0) if field else spec.get('replicas', 1)} {word}" for field, word in words]
-    page.field("Replicas", " | ".join(shown))
+    parts = [f"{status.get(field, 0) if field else spec.get('replicas', 1)} {label}" for field, label in labels]
+    page.add_field("Replicas", " | ".join(parts))
     strategy = spec.get("strategy") or {}
-    page.field("StrategyType", strategy.get("type"))
-    page.field("MinReadySeconds", spec.get("minReadySeconds", 0))
+    page.add_field("StrategyType", strategy.get("type"))
+    page.add_field("MinReadySeconds", spec.get("minReadySeconds", 0))
     if rolling := strategy.get("rollingUpdate"):
-        page.field(
+        page.add_field(
             "RollingUpdateStrategy",
             f"{rolling.get('maxUnavailable')} max unavailable, {rolling.get('maxSurge')} max surge",
         )
     if spec.get("paused"):
-        page.field("Paused", "true")
+        page.add_field("Paused", "true")
 
 
-def pods_status(pods: Sequence[Object]) -> str:
+def format_pod_phases(pods: Sequence[Object]) -> str:
     phases = [(pod.get("status") or {}).get("phase", "Unknown") for pod in pods]
     return " / ".join(f"{phases.count(phase)} {phase}" for phase in ("Running", "Pending", "Succeeded", "Failed"))
 
 
-def replica_sets(page: Page, deployment: Object, owned: Sequence[Object]) -> None:
+def add_replica_set_fields(page: DescribePage, deployment: Object, owned: Sequence[Object]) -> None:
     revision = "deployment.kubernetes.io/revision"
     current = (deployment["metadata"].get("annotations") or {}).get(revision)
 
-    def text(entry: Object) -> str:
-        made = (entry.get("status") or {}).get("replicas", 0)
-        return f"{entry['metadata']['name']} ({made}/{entry['spec'].get('replicas', 1)} replicas created)"
+    def format_replica_set(entry: Object) -> str:
+        created = (entry.get("status") or {}).get("replicas", 0)
+        return f"{entry['metadata']['name']} ({created}/{entry['spec'].get('replicas', 1)} replicas created)"
 
     new = [entry for entry in owned if (entry["metadata"].get("annotations") or {}).get(revision) == current]
-    page.field("OldReplicaSets", ", ".join(text(entry) for entry in owned if entry not in new))
-    page.field("NewReplicaSet", ", ".join(text(entry) for entry in new))
+    page.add_field("OldReplicaSets", ", ".join(format_replica_set(entry) for entry in owned if entry not in new))
+    page.add_field("NewReplicaSet", ", ".join(format_replica_set(entry) for entry in new))

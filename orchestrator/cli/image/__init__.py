@@ -1,7 +1,7 @@
 """``podium image load|list|remove``: the images that pods can use without pulling them.
 
-``source`` finds an image by the word that the user gave, ``archive`` reads and converts its file, ``stores`` finds the
-nodes that need it. Nodes that share their images, such as all those of one Docker engine, get one copy.
+``source`` finds an image by the argument that the user gave, ``archive`` reads and converts its file, ``stores`` finds
+the nodes that need it. Nodes that share their images, such as all those of one Docker engine, get one copy.
 """
 
 from __future__ import annotations
@@ -10,10 +10,10 @@ import argparse
 import sys
 
 from orchestrator.cli.image import archive, source
-from orchestrator.cli.image.stores import Store, find_stores
+from orchestrator.cli.image.stores import ImageStore, find_stores
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.session import Session
-from orchestrator.cli.show.table import table
+from orchestrator.cli.remote.session import CommandSession
+from orchestrator.cli.show.table import format_table
 from orchestrator.cli.terminal import CommandError
 
 MEGABYTE = 1_000_000
@@ -30,49 +30,49 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         "Docker engine; remove: the names of images",
     )
     parser.add_argument("--name", default="", help="load: the name for an image whose archive has none")
-    sessions.arguments(parser)
+    sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    given = list(options.images)
-    if options.action == "load" and not given and not sys.stdin.isatty():
-        given = ["-"]
-    if (options.action == "list") == bool(given):
-        wanted = "no names" if given else "an image"
+    images = list(options.images)
+    if options.action == "load" and not images and not sys.stdin.isatty():
+        images = ["-"]
+    if (options.action == "list") == bool(images):
+        wanted = "no names" if images else "an image"
         raise CommandError(f"expected {wanted} after podium image {options.action}", code=2)
-    with Session.begin(options) as session:
+    with CommandSession.from_options(options) as session:
         stores = find_stores(session)
         if options.action == "list":
-            return show(stores)
+            return print_images(stores)
         if options.action == "remove":
-            return remove(stores, given)
-        for one in given:
-            load(stores, one, options.name)
+            return remove_images(stores, images)
+        for image in images:
+            load_image(stores, image, options.name)
     return 0
 
 
-def show(stores: list[Store]) -> int:
+def print_images(stores: list[ImageStore]) -> int:
     rows = [("IMAGE", "ID", "SIZE", "NODES")]
     for store in stores:
         for image in store.images:
             size = f"{image.size_bytes / MEGABYTE:.1f} MB" if image.size_bytes else ""
-            rows += [(name, short(image.id), size, store.label) for name in image.names]
+            rows += [(name, shorten_image_id(image.id), size, store.label) for name in image.names]
         if store.note:
             print(f"{store.label}: {store.note}", file=sys.stderr)
     if len(rows) > 1:
-        print("\n".join(table(rows)))
+        print("\n".join(format_table(rows)))
     return 0
 
 
-def short(identity: str) -> str:
+def shorten_image_id(identity: str) -> str:
     digest = identity.removeprefix("sha256:")
     return digest[:DIGEST_CHARACTERS] if digest != identity else identity
 
 
-def remove(stores: list[Store], names: list[str]) -> int:
+def remove_images(stores: list[ImageStore], names: list[str]) -> int:
     """Remove each image from the nodes that have it. Raises ``CommandError`` if no node does."""
     for name in names:
-        holders = [store for store in stores if store.has(name)]
+        holders = [store for store in stores if store.has_image(name)]
         if not holders:
             notes = [f"{store.label}: {store.note}" for store in stores if store.note]
             raise CommandError(f"no node has an image {name}" + "".join(f"; {note}" for note in notes))
@@ -84,35 +84,35 @@ def remove(stores: list[Store], names: list[str]) -> int:
     return 0
 
 
-def load(stores: list[Store], word: str, name: str) -> None:
-    takers = []
+def load_image(stores: list[ImageStore], reference: str, name: str) -> None:
+    targets = []
     for store in stores:
         if store.id:
-            takers.append(store)
+            targets.append(store)
         elif store.needed:
             raise CommandError(f"{store.label}: {store.note}")
         else:
             print(f"nothing to load: {store.note} ({store.label})")
-    if not takers:
+    if not targets:
         return
-    engine = source.engine_of(word)
-    for store in takers:
+    engine = source.find_engine_with_image(reference)
+    for store in targets:
         if engine == store.id:
-            print(f"{word} is in the Docker engine of {store.label} already{hint(word)}")
-    takers = [store for store in takers if store.id != engine]
-    if not takers:
+            print(f"{reference} is in the Docker engine of {store.label} already{format_pull_policy_hint(reference)}")
+    targets = [store for store in targets if store.id != engine]
+    if not targets:
         return
-    title = "standard input" if word == source.STDIN else word
+    title = "standard input" if reference == source.STDIN else reference
     with (
-        source.opened(word, exported=bool(engine)) as path,
-        archive.prepared(path, title, name, takers[0].architecture) as ready,
+        source.open_image_source(reference, exported=bool(engine)) as path,
+        archive.prepare_archive(path, title, name, targets[0].architecture) as archive_path,
     ):
-        for store in takers:
-            for loaded in store.load(ready):
-                print(f"{loaded} loaded to {store.label}{hint(loaded)}", flush=True)
+        for store in targets:
+            for loaded in store.load(archive_path):
+                print(f"{loaded} loaded to {store.label}{format_pull_policy_hint(loaded)}", flush=True)
 
 
-def hint(name: str) -> str:
+def format_pull_policy_hint(name: str) -> str:
     """A hint for an image with the tag ``latest`` or no tag, which Kubernetes pulls even if the node has it."""
     path = name.rpartition("/")[2]
     if name.startswith("sha256:") or not (path.endswith(":latest") or ":" not in path):

@@ -17,57 +17,57 @@ if TYPE_CHECKING:
     import aiodocker
 
 STDIN = "-"
-ENDINGS = (".tar", ".tar.gz", ".tgz", ".tar.xz", ".tar.bz2")
+ARCHIVE_SUFFIXES = (".tar", ".tar.gz", ".tgz", ".tar.xz", ".tar.bz2")
 
 
-def engine_of(word: str) -> str:
-    """The identity of the Docker engine that has the image ``word``; "" for a file or standard input.
+def find_engine_with_image(reference: str) -> str:
+    """The identity of the Docker engine that has the image ``reference``; "" for a file or standard input.
 
     Raises ``CommandError`` if there is neither a file nor an image of this name.
     """
-    if word == STDIN or Path(word).exists():
+    if reference == STDIN or Path(reference).exists():
         return ""
-    if word.endswith(ENDINGS) or word.startswith(("/", "./", "../", "~")):
-        raise CommandError(f"there is no file {word}")
-    return asyncio.run(_identity(word))
+    if reference.endswith(ARCHIVE_SUFFIXES) or reference.startswith(("/", "./", "../", "~")):
+        raise CommandError(f"there is no file {reference}")
+    return asyncio.run(_fetch_engine_identity(reference))
 
 
 @contextmanager
-def opened(word: str, *, exported: bool) -> Iterator[Path]:
+def open_image_source(reference: str, *, exported: bool) -> Iterator[Path]:
     """Yields the path of the image's archive or directory. ``exported``: export it from the Docker engine first."""
-    if word != STDIN and not exported:
-        yield Path(word)
+    if reference != STDIN and not exported:
+        yield Path(reference)
         return
     with tempfile.NamedTemporaryFile(prefix="podium-image-", suffix=".tar") as file:
         if exported:
-            asyncio.run(_export(word, file))
+            asyncio.run(_export_image(reference, file))
         else:
             shutil.copyfileobj(sys.stdin.buffer, file)
         file.flush()
         yield Path(file.name)
 
 
-async def _identity(name: str) -> str:
-    async with _engine(name) as docker:
+async def _fetch_engine_identity(name: str) -> str:
+    async with _connect_to_engine(name) as docker:
         await docker.images.inspect(name)
         return f"docker {(await docker.system.info())['ID']}"
 
 
-async def _export(name: str, file: IO[bytes]) -> None:
-    async with _engine(name) as docker, docker.images.export_image(name) as content:
-        async for piece in content.iter_any():
-            file.write(piece)
+async def _export_image(name: str, file: IO[bytes]) -> None:
+    async with _connect_to_engine(name) as docker, docker.images.export_image(name) as content:
+        async for chunk in content.iter_any():
+            file.write(chunk)
 
 
 @asynccontextmanager
-async def _engine(name: str) -> AsyncIterator[aiodocker.Docker]:
-    from orchestrator.kubelet.runtime.docker.engine import Engine, disconnect, engine
+async def _connect_to_engine(name: str) -> AsyncIterator[aiodocker.Docker]:
+    from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect, translate_engine_errors
     from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
     try:
-        docker = Engine().connect()
+        docker = DockerEngine().connect()
         try:
-            with engine("ExportFailed"):
+            with translate_engine_errors("ExportFailed"):
                 yield docker
         finally:
             await disconnect(docker)

@@ -8,24 +8,24 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.cli.remote.connection import Connection
-from orchestrator.cli.remote.session import Session
+from orchestrator.cli.remote.connection import ApiConnection
+from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.terminal import CommandError
-from orchestrator.client.node_images import Image, Images
+from orchestrator.client.node_images import NodeImage, NodeImageList
 
 MAX_LISTED = 3
 """Maximum number of nodes that a message lists by name. For more nodes it shows only their number."""
-REGISTRIES = ("docker.io/library/", "docker.io/")
+DEFAULT_REGISTRY_PREFIXES = ("docker.io/library/", "docker.io/")
 
 
-class Store:
+class ImageStore:
     """A group of nodes that share their images. ``id`` is empty if they store no images; ``note`` then says why."""
 
-    def __init__(self, connection: Connection, architecture: str, found: Images) -> None:
-        self.id = found.store
-        self.note = found.note
-        self.needed = found.needed
-        self.images: list[Image] = found.images
+    def __init__(self, connection: ApiConnection, architecture: str, listing: NodeImageList) -> None:
+        self.id = listing.store
+        self.note = listing.note
+        self.needed = listing.needed
+        self.images: list[NodeImage] = listing.images
         self.architecture = architecture
         self.nodes: list[str] = []
         self._connection = connection
@@ -34,41 +34,47 @@ class Store:
     def label(self) -> str:
         return ", ".join(self.nodes) if len(self.nodes) <= MAX_LISTED else f"{len(self.nodes)} nodes"
 
-    def has(self, name: str) -> bool:
-        return any(full(name) in map(full, image.names) or image.id == name for image in self.images)
+    def has_image(self, name: str) -> bool:
+        return any(
+            normalize_image_name(name) in map(normalize_image_name, image.names) or image.id == name
+            for image in self.images
+        )
 
     def remove(self, name: str) -> None:
-        self._connection.call("DELETE", self._path, {"name": name})
+        self._connection.request("DELETE", self._images_path, {"name": name})
 
     def load(self, file: Path) -> list[str]:
-        """Returns the names of the loaded images."""
-        return msgspec.json.decode(self._connection.upload(self._path, file), type=list[str])
+        """Upload an image archive to the store, and return the names of the loaded images."""
+        return msgspec.json.decode(self._connection.upload(self._images_path, file), type=list[str])
 
     @property
-    def _path(self) -> str:
-        return path_of(self.nodes[0])
+    def _images_path(self) -> str:
+        return build_images_path(self.nodes[0])
 
 
-def path_of(node: str) -> str:
+def build_images_path(node: str) -> str:
     return f"/api/v1/nodes/{node}/proxy/podium/v1/images"
 
 
-def find_stores(session: Session) -> list[Store]:
-    """The image stores of all nodes. Simulated nodes are many and alike, so only the first of them is asked."""
-    return grouped(session.connection, session.list(session.find("nodes")))
+def find_stores(session: CommandSession) -> list[ImageStore]:
+    """Find the image stores of all nodes. Simulated nodes are many and identical, so only the first of them is
+    queried."""
+    return group_nodes_by_store(session.connection, session.list(session.find_resource("nodes")))
 
 
-def grouped(connection: Connection, nodes: Iterable[dict[str, Any]]) -> list[Store]:
-    stores: dict[tuple[str, str], Store] = {}
-    simulated: Store | None = None
+def group_nodes_by_store(connection: ApiConnection, nodes: Iterable[dict[str, Any]]) -> list[ImageStore]:
+    stores: dict[tuple[str, str], ImageStore] = {}
+    simulated: ImageStore | None = None
     for node in nodes:
         name, info = node["metadata"]["name"], (node.get("status") or {}).get("nodeInfo") or {}
         is_simulated = str(info.get("containerRuntimeVersion")).startswith("simulated:")
         if is_simulated and simulated is not None:
             simulated.nodes.append(name)
             continue
-        found = msgspec.convert(connection.get(path_of(name)), Images)
-        store = stores.setdefault((found.store, found.note), Store(connection, info.get("architecture", ""), found))
+        listing = msgspec.convert(connection.get(build_images_path(name)), NodeImageList)
+        store = stores.setdefault(
+            (listing.store, listing.note), ImageStore(connection, info.get("architecture", ""), listing)
+        )
         store.nodes.append(name)
         simulated = store if is_simulated else simulated
     if not stores:
@@ -76,8 +82,8 @@ def grouped(connection: Connection, nodes: Iterable[dict[str, Any]]) -> list[Sto
     return list(stores.values())
 
 
-def full(name: str) -> str:
+def normalize_image_name(name: str) -> str:
     """The name without the default registry, and with a tag."""
-    for registry in REGISTRIES:
+    for registry in DEFAULT_REGISTRY_PREFIXES:
         name = name.removeprefix(registry)
     return name if ":" in name.rpartition("/")[2] or "@" in name else f"{name}:latest"

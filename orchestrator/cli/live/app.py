@@ -16,18 +16,19 @@ from textual.css.query import NoMatches
 from textual.screen import Screen
 from textual.widgets import DataTable, Footer, Input, RichLog, Static, TabbedContent, TabPane
 
-from orchestrator.cli.live.reading import ACTORS, NODES, PODS, Picture, matching, read
-from orchestrator.cli.remote.session import Session
+from orchestrator.cli.live.reading import ACTORS, NODES, PODS, ClusterSnapshot, filter_rows, read_snapshot
+from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.terminal import CommandError
 
 PERIOD_SECONDS = 2.0
-FIRST_LINES = 200
+INITIAL_LOG_LINES = 200
 """The number of existing lines that are shown when a log is opened."""
-MAX_LINES = 10_000
+MAX_LOG_LINES = 10_000
 
 
-class Live(App[None]):
-    """``picture`` returns the current state, ``log`` the lines of a pod's log as they come. Both block."""
+class TopApp(App[None]):
+    """The terminal application of ``podium top``. ``picture`` returns the current snapshot, and ``log`` the lines of a
+    log as they come. Both block."""
 
     CSS = """
     #title { padding: 0 1; text-style: bold; }
@@ -42,11 +43,11 @@ class Live(App[None]):
     ]
     ENABLE_COMMAND_PALETTE = False
 
-    def __init__(self, picture: Callable[[], Picture], log: Callable[[str], LogLines]) -> None:
+    def __init__(self, picture: Callable[[], ClusterSnapshot], log: Callable[[str], LogLines]) -> None:
         super().__init__()
-        self._read = picture
-        self._log_of = log
-        self._picture = Picture("", {})
+        self._read_snapshot = picture
+        self._open_pod_log = log
+        self._snapshot = ClusterSnapshot("", {})
 
     def compose(self) -> ComposeResult:
         yield Static("connecting …", id="title", markup=False)
@@ -61,48 +62,50 @@ class Live(App[None]):
     def on_mount(self) -> None:
         self.query_one(TabbedContent).hide_tab(ACTORS)  # This tab appears only if the server is Podium.
         self.query_one(f"#table-{PODS}").focus()
-        self.refresh_picture()
-        self.set_interval(PERIOD_SECONDS, self.refresh_picture)
+        self.refresh_snapshot()
+        self.set_interval(PERIOD_SECONDS, self.refresh_snapshot)
 
     @work(thread=True, exclusive=True)
-    def refresh_picture(self) -> None:
+    def refresh_snapshot(self) -> None:
         try:
-            found = self._read()
+            snapshot = self._read_snapshot()
         except (CommandError, OSError, http.client.HTTPException) as error:
-            self.call_from_thread(self._say, f"not current: {error}")
+            self.call_from_thread(self._set_note, f"not current: {error}")
             return
-        self.call_from_thread(self._show, found)
+        self.call_from_thread(self._show_snapshot, snapshot)
 
-    def _show(self, found: Picture) -> None:
-        self._picture = found
-        self.query_one("#title", Static).update(found.title)
-        if ACTORS in found.pages:
+    def _show_snapshot(self, snapshot: ClusterSnapshot) -> None:
+        self._snapshot = snapshot
+        self.query_one("#title", Static).update(snapshot.title)
+        if ACTORS in snapshot.pages:
             self.query_one(TabbedContent).show_tab(ACTORS)
-        self._fill()
+        self._update_tables()
 
-    def _fill(self) -> None:
+    def _update_tables(self) -> None:
         """Update the table rows that changed; the cursor stays on its row."""
         text = self.query_one("#filter", Input).value
-        for name, page in self._picture.pages.items():
+        for name, page in self._snapshot.pages.items():
             table = self.query_one(f"#table-{name}", DataTable)
-            rows = matching(page, text)
+            rows = filter_rows(page, text)
             if len(table.columns) != len(page.columns):
                 table.clear(columns=True)
                 table.add_columns(*page.columns)
-            place, scroll = table.cursor_row, table.scroll_y
+            cursor_row, scroll = table.cursor_row, table.scroll_y
             keys = [str(key.value) for key in table.rows]
-            chosen = keys[place] if place < len(keys) else None
+            selected_key = keys[cursor_row] if cursor_row < len(keys) else None
             table.clear()
             for row in rows:
                 table.add_row(*map(Text, row.cells), key=row.key)
-            if chosen is not None:
-                now = next((number for number, row in enumerate(rows) if row.key == chosen), place)
-                table.move_cursor(row=now, scroll=False)
+            if selected_key is not None:
+                new_row = next((number for number, row in enumerate(rows) if row.key == selected_key), cursor_row)
+                table.move_cursor(row=new_row, scroll=False)
                 table.scroll_to(y=scroll, animate=False)
-        missing = {name: page.missing for name, page in self._picture.pages.items() if page.missing}
-        self._say(" · ".join(f"{count} more {name.lower()}: choose a namespace" for name, count in missing.items()))
+        missing = {name: page.missing for name, page in self._snapshot.pages.items() if page.missing}
+        self._set_note(
+            " · ".join(f"{count} more {name.lower()}: choose a namespace" for name, count in missing.items())
+        )
 
-    def _say(self, text: str) -> None:
+    def _set_note(self, text: str) -> None:
         self.query_one("#note", Static).update(text)
 
     def action_filter(self) -> None:
@@ -117,7 +120,7 @@ class Live(App[None]):
         box.remove_class("open")
 
     def on_input_changed(self) -> None:
-        self._fill()
+        self._update_tables()
 
     def on_input_submitted(self) -> None:
         active = self.query_one(TabbedContent).active
@@ -126,25 +129,25 @@ class Live(App[None]):
 
     def on_data_table_row_selected(self, event: DataTable.RowSelected) -> None:
         if event.data_table.id == f"table-{PODS}" and event.row_key.value:
-            self.push_screen(LogScreen(event.row_key.value, self._log_of(event.row_key.value)))
+            self.push_screen(LogScreen(event.row_key.value, self._open_pod_log(event.row_key.value)))
 
 
 class LogLines:
     """The lines of a log that is followed. ``close`` ends the iteration, also while it waits."""
 
     def __init__(self, open_log: Callable[[], http.client.HTTPResponse]) -> None:
-        self._open = open_log
-        self._answer: http.client.HTTPResponse | None = None
+        self._open_log = open_log
+        self._response: http.client.HTTPResponse | None = None
 
     def __iter__(self) -> Iterator[str]:
-        self._answer = self._open()
-        for line in self._answer:
+        self._response = self._open_log()
+        for line in self._response:
             yield line.decode(errors="replace").rstrip("\n")
 
     def close(self) -> None:
-        if self._answer is not None:
+        if self._response is not None:
             with suppress(OSError, ValueError):
-                self._answer.close()
+                self._response.close()
 
 
 class LogScreen(Screen[None]):
@@ -157,22 +160,22 @@ class LogScreen(Screen[None]):
 
     def compose(self) -> ComposeResult:
         yield Static(self._pod, id="title", markup=False)
-        yield RichLog(max_lines=MAX_LINES, wrap=True, markup=False, highlight=False)
+        yield RichLog(max_lines=MAX_LOG_LINES, wrap=True, markup=False, highlight=False)
         yield Footer()
 
     def on_mount(self) -> None:
         # A daemon thread, so that waiting for a silent log does not keep the program from ending.
-        threading.Thread(target=self._follow, daemon=True).start()
+        threading.Thread(target=self._follow_log, daemon=True).start()
 
-    def _follow(self) -> None:
+    def _follow_log(self) -> None:
         try:
             for line in self._lines:
-                self._write(Text(line))
-            self._write(Text("the log has ended", style="dim"))
+                self._append_line(Text(line))
+            self._append_line(Text("the log has ended", style="dim"))
         except (CommandError, OSError, ValueError, http.client.HTTPException) as error:
-            self._write(Text(str(error), style="red"))
+            self._append_line(Text(str(error), style="red"))
 
-    def _write(self, text: Text) -> None:
+    def _append_line(self, text: Text) -> None:
         with suppress(RuntimeError, NoMatches):  # These mean that the screen or the program has closed.
             self.app.call_from_thread(self.query_one(RichLog).write, text)
 
@@ -181,13 +184,13 @@ class LogScreen(Screen[None]):
         self.app.pop_screen()
 
 
-def run(session: Session) -> None:
+def run_live_view(session: CommandSession) -> None:
     """Show the cluster until the user leaves."""
 
-    def log(pod: str) -> LogLines:
+    def open_pod_log(pod: str) -> LogLines:
         namespace, _, name = pod.rpartition("/")
-        path = session.find("pods").path(namespace or session.own_namespace, name, "log")
-        query = {"follow": True, "tailLines": FIRST_LINES}
-        return LogLines(lambda: session.connection.open(path, query, accept="*/*"))
+        path = session.find_resource("pods").build_path(namespace or session.own_namespace, name, "log")
+        query = {"follow": True, "tailLines": INITIAL_LOG_LINES}
+        return LogLines(lambda: session.connection.open_stream(path, query, accept="*/*"))
 
-    Live(lambda: read(session), log).run()
+    TopApp(lambda: read_snapshot(session), open_pod_log).run()

@@ -1,4 +1,4 @@
-"""One picture of the cluster: tables as the server formats them, with usage added."""
+"""One snapshot of the cluster: tables as the server formats them, with usage added."""
 
 from __future__ import annotations
 
@@ -6,13 +6,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from orchestrator.cli.remote.connection import TABLE, ApiError
-from orchestrator.cli.remote.session import Session
-from orchestrator.cli.show.usage import ROOT, amounts, usage
-from orchestrator.cli.status import PATH as STATUS
-from orchestrator.cli.status_view import branches, counted, summary
+from orchestrator.cli.remote.session import CommandSession
+from orchestrator.cli.show.usage import METRICS_ROOT, format_usage, parse_usage
+from orchestrator.cli.status import STATUS_PATH as STATUS
+from orchestrator.cli.status_view import format_count, format_summary, iter_tree_rows
 
 Object = dict[str, Any]
-MOST_ROWS = 500
+MAX_ROWS = 500
 """Maximum number of rows that are requested and shown for each kind."""
 PODS, NODES, ACTORS = "Pods", "Nodes", "Actors"
 
@@ -23,88 +23,90 @@ class Row(NamedTuple):
     cells: tuple[str, ...]
 
 
-class Page(NamedTuple):
+class TablePage(NamedTuple):
     columns: tuple[str, ...]
     rows: tuple[Row, ...]
     missing: int = 0
-    """Objects beyond ``MOST_ROWS``."""
+    """Objects beyond ``MAX_ROWS``."""
 
 
-class Picture(NamedTuple):
+class ClusterSnapshot(NamedTuple):
     title: str
-    pages: Mapping[str, Page]
+    pages: Mapping[str, TablePage]
     """The pages by title, in the order of the tabs."""
 
 
-def read(session: Session) -> Picture:
-    """Raises ``CommandError``."""
-    pages = {PODS: _pods(session), NODES: _nodes(session)}
+def read_snapshot(session: CommandSession) -> ClusterSnapshot:
+    """Read the pods, the nodes and, from a Podium server, the actors. Raises ``CommandError``."""
+    pages = {PODS: _fetch_pod_page(session), NODES: _fetch_node_page(session)}
     try:
         status = session.connection.get(STATUS)
     except ApiError as error:
         if error.code not in (403, 404):
             raise
         rows = len(pages[PODS].rows) + pages[PODS].missing
-        return Picture(f"{session.connection.access.server} · {counted(rows, 'pod')}", pages)
-    pages[ACTORS] = actors(status["tree"])
-    return Picture(summary(status), pages)
+        return ClusterSnapshot(f"{session.connection.access.server} · {format_count(rows, 'pod')}", pages)
+    pages[ACTORS] = build_actor_page(status["tree"])
+    return ClusterSnapshot(format_summary(status), pages)
 
 
-def _pods(session: Session) -> Page:
-    place = f"/namespaces/{session.namespace}" if session.namespace else ""
-    table = session.connection.get(f"/api/v1{place}/pods", {"limit": MOST_ROWS}, accept=TABLE)
-    return page(table, _usage(session, f"{ROOT}{place}/pods"), namespaces=not session.namespace)
+def _fetch_pod_page(session: CommandSession) -> TablePage:
+    namespace_path = f"/namespaces/{session.namespace}" if session.namespace else ""
+    table = session.connection.get(f"/api/v1{namespace_path}/pods", {"limit": MAX_ROWS}, accept=TABLE)
+    return build_page(
+        table, _fetch_usage(session, f"{METRICS_ROOT}{namespace_path}/pods"), namespaces=not session.namespace
+    )
 
 
-def _nodes(session: Session) -> Page:
-    table = session.connection.get("/api/v1/nodes", {"limit": MOST_ROWS}, accept=TABLE)
-    return page(table, _usage(session, f"{ROOT}/nodes"), namespaces=False)
+def _fetch_node_page(session: CommandSession) -> TablePage:
+    table = session.connection.get("/api/v1/nodes", {"limit": MAX_ROWS}, accept=TABLE)
+    return build_page(table, _fetch_usage(session, f"{METRICS_ROOT}/nodes"), namespaces=False)
 
 
-def _usage(session: Session, path: str) -> dict[str, list[str]]:
+def _fetch_usage(session: CommandSession, path: str) -> dict[str, list[str]]:
     """CPU and memory by key; nothing where no metrics are served."""
     try:
         items = session.connection.get(path).get("items") or ()
     except ApiError:
         return {}
-    found = {}
+    usage_by_key = {}
     for item in items:
-        parts = [usage(part) for part in item.get("containers") or [item]]
+        parts = [parse_usage(part) for part in item.get("containers") or [item]]
         total = sum(cpu for cpu, _ in parts), sum(memory for _, memory in parts)
-        found[_key(item["metadata"])] = amounts(total)
-    return found
+        usage_by_key[_build_row_key(item["metadata"])] = format_usage(total)
+    return usage_by_key
 
 
-def page(table: Object, used: Mapping[str, Sequence[str]], *, namespaces: bool) -> Page:
+def build_page(table: Object, usage_by_key: Mapping[str, Sequence[str]], *, namespaces: bool) -> TablePage:
     """The main columns of a Table of the server, with CPU and memory before the last one, the age."""
-    shown = [place for place, column in enumerate(table["columnDefinitions"]) if not column.get("priority")]
-    names = [table["columnDefinitions"][place]["name"] for place in shown]
+    column_indexes = [index for index, column in enumerate(table["columnDefinitions"]) if not column.get("priority")]
+    names = [table["columnDefinitions"][index]["name"] for index in column_indexes]
     rows = []
     for row in table.get("rows") or ():
         metadata = row["object"]["metadata"]
-        cells = [str(row["cells"][place]) for place in shown]
-        key = _key(metadata)
-        before = [metadata.get("namespace", "")] if namespaces else []
-        rows.append(Row(key, (*before, *cells[:-1], *used.get(key, ("", "")), cells[-1])))
+        cells = [str(row["cells"][index]) for index in column_indexes]
+        key = _build_row_key(metadata)
+        namespace_cell = [metadata.get("namespace", "")] if namespaces else []
+        rows.append(Row(key, (*namespace_cell, *cells[:-1], *usage_by_key.get(key, ("", "")), cells[-1])))
     head = (*(["Namespace"] if namespaces else []), *names[:-1], "CPU", "Memory", names[-1])
-    return Page(head, tuple(rows), (table.get("metadata") or {}).get("remainingItemCount") or 0)
+    return TablePage(head, tuple(rows), (table.get("metadata") or {}).get("remainingItemCount") or 0)
 
 
-def _key(metadata: Object) -> str:
+def _build_row_key(metadata: Object) -> str:
     return f"{metadata.get('namespace', '')}/{metadata['name']}".lstrip("/")
 
 
-def actors(tree: Object) -> Page:
-    def rows() -> Iterator[Row]:
-        for number, (name, cells) in enumerate(branches(tree, "", "")):
+def build_actor_page(tree: Object) -> TablePage:
+    def iter_rows() -> Iterator[Row]:
+        for number, (name, cells) in enumerate(iter_tree_rows(tree, "", "")):
             yield Row(str(number), (name, *cells))
 
-    return Page(("Actor", "Mailbox", "Messages/s", "Handled", "Restarts"), tuple(rows()))
+    return TablePage(("Actor", "Mailbox", "Messages/s", "Handled", "Restarts"), tuple(iter_rows()))
 
 
-def matching(found: Page, text: str) -> list[Row]:
+def filter_rows(table_page: TablePage, text: str) -> list[Row]:
     """The rows that contain every word of ``text`` in some cell, in any letter case."""
-    words = text.lower().split()
-    if not words:
-        return list(found.rows)
-    return [row for row in found.rows if all(word in "\n".join(row.cells).lower() for word in words)]
+    terms = text.lower().split()
+    if not terms:
+        return list(table_page.rows)
+    return [row for row in table_page.rows if all(term in "\n".join(row.cells).lower() for term in terms)]

@@ -15,7 +15,7 @@ import msgspec
 from orchestrator.apimachinery.status_error import StatusError
 from orchestrator.cli.terminal import CommandError
 from orchestrator.client.credentials import build_authorization_headers, create_tls_context
-from orchestrator.client.kubeconfig import Access
+from orchestrator.client.kubeconfig import ClusterAccess
 
 Object = dict[str, Any]
 Query = Mapping[str, str | int | bool | None]
@@ -42,31 +42,32 @@ class ApiError(StatusError, CommandError):
     """A ``StatusError`` that ends the command, with its message on one line, unless the verb catches it."""
 
     def __str__(self) -> str:
-        return one_line(self.status)
+        return format_status_message(self.status)
 
 
-def one_line(status: Object) -> str:
+def format_status_message(status: Object) -> str:
     """The message of a ``Status`` on one line; it names the object and the field."""
     message = " ".join(str(status.get("message") or "").split())
     return message or f"the server answered {status.get('code', 'an error')} {status.get('reason', '')}".strip()
 
 
-class Connection:
+class ApiConnection:
     """A connection to an API server, kept open between requests. Each stream opens its own connection."""
 
-    def __init__(self, access: Access, timeout_seconds: float = REQUEST_SECONDS) -> None:
+    def __init__(self, access: ClusterAccess, timeout_seconds: float = REQUEST_SECONDS) -> None:
         self.access = access
         self.warnings: list[str] = []
         """Texts of the ``Warning`` headers received so far."""
         self.prefix = ""
-        """A prefix for request paths. ``remote.moments`` sets it to read the cluster as it was at an earlier time."""
+        """A prefix for request paths. ``remote.point_in_time`` sets it to read the cluster as it was at an earlier
+        time."""
         self._timeout = timeout_seconds
-        self._kept: http.client.HTTPConnection | None = None
+        self._keepalive: http.client.HTTPConnection | None = None
 
     def get(self, path: str, query: Query | None = None, *, accept: str = JSON) -> Object:
-        return self.call("GET", path, query, accept=accept)[1]
+        return self.request("GET", path, query, accept=accept)[1]
 
-    def call(
+    def request(
         self,
         method: str,
         path: str,
@@ -76,83 +77,86 @@ class Connection:
         accept: str = JSON,
         content: str = JSON,
     ) -> tuple[int, Object]:
-        """Status code and decoded body. Raises ``ApiError`` from code 400 on, ``CommandError`` without an answer."""
+        """Send a request, and return the status code and the decoded body. Raises ``ApiError`` from code 400 on, and
+        ``CommandError`` if there is no response."""
         payload = None if body is None else body if isinstance(body, bytes) else encode(body)
-        answer = self._exchange(method, self.prefix + path + query_text(query), payload, self._headers(accept, content))
-        data = self._read(answer)
-        self._note(answer)
-        found = decoded(data, answer.status)
-        if answer.status >= 400:
-            raise ApiError(found)
-        return answer.status, found
+        response = self._send_on_keepalive(
+            method, self.prefix + path + format_query(query), payload, self._build_headers(accept, content)
+        )
+        data = self._read_body(response)
+        self._record_warnings(response)
+        document = decode_response_body(data, response.status)
+        if response.status >= 400:
+            raise ApiError(document)
+        return response.status, document
 
     def upload(self, path: str, file: Path) -> bytes:
-        """POST a file without a timeout, and return the response. Raises the same errors as ``call``."""
-        connection = self._connected(None)
-        headers = {**self._headers(JSON, "application/octet-stream"), "Content-Length": str(file.stat().st_size)}
+        """POST a file without a timeout, and return the response. Raises the same errors as ``request``."""
+        connection = self._connect_with_failover(None)
+        headers = {**self._build_headers(JSON, "application/octet-stream"), "Content-Length": str(file.stat().st_size)}
         with file.open("rb") as content:
-            answer = self._send(connection, "POST", path, content, headers)
-        with answer:
-            data = self._read(answer)
-        if answer.status >= 400:
-            raise ApiError(decoded(data, answer.status))
+            response = self._send_request(connection, "POST", path, content, headers)
+        with response:
+            data = self._read_body(response)
+        if response.status >= 400:
+            raise ApiError(decode_response_body(data, response.status))
         return data
 
-    def text(self, path: str, query: Query | None = None) -> str:
+    def get_text(self, path: str, query: Query | None = None) -> str:
         """GET a response that may not be JSON, as text."""
-        with self.open(path, query) as answer:
-            return self._read(answer).decode(errors="replace")
+        with self.open_stream(path, query) as response:
+            return self._read_body(response).decode(errors="replace")
 
-    def open(self, path: str, query: Query | None = None, *, accept: str = JSON) -> http.client.HTTPResponse:
-        """GET a streamed response without a timeout; the caller closes it. Raises the same errors as ``call``."""
-        connection = self._connected(None)
-        answer = self._send(
-            connection, "GET", self.prefix + path + query_text(query), None, self._headers(accept, JSON)
+    def open_stream(self, path: str, query: Query | None = None, *, accept: str = JSON) -> http.client.HTTPResponse:
+        """GET a streamed response without a timeout; the caller closes it. Raises the same errors as ``request``."""
+        connection = self._connect_with_failover(None)
+        response = self._send_request(
+            connection, "GET", self.prefix + path + format_query(query), None, self._build_headers(accept, JSON)
         )
-        if answer.status >= 400:
-            raise ApiError(decoded(answer.read(), answer.status))
-        self._note(answer)
-        return answer
+        if response.status >= 400:
+            raise ApiError(decode_response_body(response.read(), response.status))
+        self._record_warnings(response)
+        return response
 
-    def events(self, path: str, query: Query | None = None, *, accept: str = JSON) -> Iterator[Object]:
+    def watch_events(self, path: str, query: Query | None = None, *, accept: str = JSON) -> Iterator[Object]:
         """Watch events until the server ends the watch. An ERROR event raises ``ApiError``."""
-        with self.open(path, {**(query or {}), "watch": True}, accept=accept) as answer:
-            for line in lines(answer):
+        with self.open_stream(path, {**(query or {}), "watch": True}, accept=accept) as response:
+            for line in iter_response_lines(response):
                 event: Object = decode(line)
                 if event["type"] == "ERROR":
                     raise ApiError(event["object"])
                 yield event
 
     def close(self) -> None:
-        if self._kept is not None:
-            self._kept.close()
-            self._kept = None
+        if self._keepalive is not None:
+            self._keepalive.close()
+            self._keepalive = None
 
-    def _headers(self, accept: str, content: str) -> dict[str, str]:
+    def _build_headers(self, accept: str, content: str) -> dict[str, str]:
         headers = {"Accept": accept, "Content-Type": content, "User-Agent": "podium"}
         return headers | build_authorization_headers(self.access)
 
-    def _exchange(
+    def _send_on_keepalive(
         self, method: str, url: str, payload: bytes | None, headers: dict[str, str]
     ) -> http.client.HTTPResponse:
         """Send on the open connection. If the server had closed it, a GET is retried once on a new connection."""
-        if self._kept is not None:
+        if self._keepalive is not None:
             try:
-                self._kept.request(method, url, payload, headers)
-                return self._kept.getresponse()
+                self._keepalive.request(method, url, payload, headers)
+                return self._keepalive.getresponse()
             except (http.client.RemoteDisconnected, BrokenPipeError, ConnectionResetError) as failure:
                 self.close()
                 if method != "GET":
                     raise CommandError(f"{self.access.server} closed the connection; try again") from failure
             except (OSError, http.client.HTTPException) as failure:
                 self.close()
-                raise CommandError(self._unreachable(failure)) from failure
-        fresh = self._connected(self._timeout)
-        answer = self._send(fresh, method, url, payload, headers)
-        self._kept = fresh
-        return answer
+                raise CommandError(self._describe_failure(failure)) from failure
+        connection = self._connect_with_failover(self._timeout)
+        response = self._send_request(connection, method, url, payload, headers)
+        self._keepalive = connection
+        return response
 
-    def _send(
+    def _send_request(
         self,
         connection: http.client.HTTPConnection,
         method: str,
@@ -165,40 +169,45 @@ class Connection:
             return connection.getresponse()
         except (OSError, http.client.HTTPException) as failure:
             connection.close()
-            raise CommandError(self._unreachable(failure)) from failure
+            raise CommandError(self._describe_failure(failure)) from failure
 
-    def _read(self, answer: http.client.HTTPResponse) -> bytes:
+    def _read_body(self, response: http.client.HTTPResponse) -> bytes:
         try:
-            return answer.read()
+            return response.read()
         except (OSError, http.client.HTTPException) as failure:
             self.close()
-            raise CommandError(self._unreachable(failure)) from failure
+            raise CommandError(self._describe_failure(failure)) from failure
 
-    def _unreachable(self, failure: Exception) -> str:
+    def _describe_failure(self, failure: Exception) -> str:
         if isinstance(failure, ssl.SSLCertVerificationError):
-            why, then = f"its certificate is not trusted: {failure.verify_message}", "is this the right kubeconfig?"
+            reason, advice = (
+                f"its certificate is not trusted: {failure.verify_message}",
+                "is this the right kubeconfig?",
+            )
         elif isinstance(failure, TimeoutError):
-            why, then = f"no answer within {self._timeout:.0f} s", "`podium status` shows its health"
+            reason, advice = f"no answer within {self._timeout:.0f} s", "`podium status` shows its health"
         elif type(failure) is http.client.BadStatusLine:
-            why, then = "its answer broke off", "`podium status` shows its health"
+            reason, advice = "its answer broke off", "`podium status` shows its health"
         else:
-            why = (failure.strerror if isinstance(failure, OSError) else "") or str(failure) or type(failure).__name__
-            then = "`podium up` starts a cluster, --kubeconfig selects another"
-        return f"cannot reach {self.access.server}: {why.lower()}; {then}"
+            reason = (
+                (failure.strerror if isinstance(failure, OSError) else "") or str(failure) or type(failure).__name__
+            )
+            advice = "`podium up` starts a cluster, --kubeconfig selects another"
+        return f"cannot reach {self.access.server}: {reason.lower()}; {advice}"
 
-    def _connected(self, timeout: float | None) -> http.client.HTTPConnection:
+    def _connect_with_failover(self, timeout: float | None) -> http.client.HTTPConnection:
         """Connect to the first reachable server; if there is none, return an unopened connection to the last one."""
         for _ in self.access.others:
-            connection = self._connect(timeout)
+            connection = self._create_connection(timeout)
             try:
                 connection.connect()
                 return connection
             except OSError:
                 connection.close()
-                self.access = self.access.next()
-        return self._connect(timeout)
+                self.access = self.access.rotate_servers()
+        return self._create_connection(timeout)
 
-    def _connect(self, timeout: float | None) -> http.client.HTTPConnection:
+    def _create_connection(self, timeout: float | None) -> http.client.HTTPConnection:
         parts = urlsplit(self.access.server)
         host, port = parts.hostname or "", parts.port
         context = create_tls_context(self.access)
@@ -206,8 +215,8 @@ class Connection:
             return http.client.HTTPConnection(host, port, timeout=timeout)
         return NamedHttpsConnection(host, port, timeout, context, self.access.server_name or host)
 
-    def _note(self, answer: http.client.HTTPResponse) -> None:
-        for value in answer.headers.get_all("Warning") or ():
+    def _record_warnings(self, response: http.client.HTTPResponse) -> None:
+        for value in response.headers.get_all("Warning") or ():
             text = value.partition('"')[2].rpartition('"')[0].replace('\\"', '"')
             if text and text not in self.warnings:
                 self.warnings.append(text)
@@ -229,37 +238,38 @@ class NamedHttpsConnection(http.client.HTTPSConnection):
         self.sock = self._tls.wrap_socket(plain, server_hostname=self._server_name)
 
 
-def query_text(query: Query | None) -> str:
+def format_query(query: Query | None) -> str:
     """The query string with its question mark. Omits parameters that are None, False or empty."""
     if not query:
         return ""
-    found = {
+    parameters = {
         name: "true" if value is True else value
         for name, value in query.items()
         if value is not None and value is not False and value != ""
     }
-    return f"?{urlencode(found)}" if found else ""
+    return f"?{urlencode(parameters)}" if parameters else ""
 
 
-def decoded(data: bytes, code: int) -> Object:
+def decode_response_body(data: bytes, code: int) -> Object:
     """The decoded body; a ``Status`` with the raw text if a proxy or broken server returned anything but an object."""
     try:
-        found = decode(data) if data else {}
+        document = decode(data) if data else {}
     except msgspec.DecodeError:
-        found = None
-    if isinstance(found, dict) and (code < 400 or found.get("kind") == "Status"):
-        return found
+        document = None
+    if isinstance(document, dict) and (code < 400 or document.get("kind") == "Status"):
+        return document
     text = " ".join(data[:200].decode(errors="replace").split())
     return {"kind": "Status", "code": code, "message": f"the server answered {code}: {text or 'nothing'}"}
 
 
-def lines(answer: http.client.HTTPResponse, *, last: bool = False) -> Iterator[bytes]:
-    """The lines of a chunked response as they arrive. ``last``: also empty lines and a last one without newline."""
+def iter_response_lines(response: http.client.HTTPResponse, *, keep_all: bool = False) -> Iterator[bytes]:
+    """Yield the lines of a chunked response as they arrive. With ``keep_all``, also yield empty lines and a last line
+    without a newline."""
     rest = b""
-    while chunk := answer.read1(CHUNK_BYTES):
-        *whole, rest = (rest + chunk).split(b"\n")
+    while chunk := response.read1(CHUNK_BYTES):
+        *complete_lines, rest = (rest + chunk).split(b"\n")
         if len(rest) > MAX_LINE_BYTES:
             raise CommandError(f"expected an event of at most {MAX_LINE_BYTES} bytes, found a longer line")
-        yield from (line for line in whole if line or last)
-    if rest and last:
+        yield from (line for line in complete_lines if line or keep_all)
+    if rest and keep_all:
         yield rest

@@ -10,14 +10,14 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.cli.remote.connection import ApiError, Connection
-from orchestrator.cli.remote.resource import Resource
+from orchestrator.cli.remote.connection import ApiConnection, ApiError
+from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.terminal import CommandError
 
 Object = dict[str, Any]
-KEEP_SECONDS = 600.0
+CACHE_SECONDS = 600.0
 """Lifetime of the cache. A name missing from the cache refreshes it at once."""
-AGGREGATED = (
+AGGREGATED_ACCEPT = (
     "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,"
     "application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList,application/json"
 )
@@ -29,51 +29,53 @@ class Discovery:
     ``now`` is the Unix time at the start of the command.
     """
 
-    def __init__(self, connection: Connection, folder: Path, now: float) -> None:
+    def __init__(self, connection: ApiConnection, folder: Path, now: float) -> None:
         self._connection = connection
         self._file = folder / (hashlib.sha256(connection.access.server.encode()).hexdigest()[:16] + ".json")
         self._now = now
-        self._resources: Sequence[Resource] | None = None
+        self._resources: Sequence[DiscoveredResource] | None = None
         self._fresh = False
 
-    def resources(self, *, fresh: bool = False) -> Sequence[Resource]:
+    def list_resources(self, *, fresh: bool = False) -> Sequence[DiscoveredResource]:
         """All served resources, the preferred version of each group first."""
         if self._resources is None and not fresh:
-            self._resources = self._load()
+            self._resources = self._load_cache()
         if self._resources is None or (fresh and not self._fresh):
-            self._resources = fetch(self._connection)
+            self._resources = fetch_resources(self._connection)
             self._fresh = True
-            self._save(self._resources)
+            self._save_cache(self._resources)
         return self._resources
 
-    def find(self, word: str) -> Resource:
+    def find_resource(self, name: str) -> DiscoveredResource:
         """Find a resource by plural, singular, short name or kind, optionally with ``.group`` or ``.version.group``.
 
         Raises ``CommandError``.
         """
-        found = by_word(self.resources(), word) or by_word(self.resources(fresh=True), word)
-        if found is None:
-            raise CommandError(f"the server has no resource type {word!r}; `podium api-resources` lists them")
-        return found
+        resource = find_by_name(self.list_resources(), name) or find_by_name(self.list_resources(fresh=True), name)
+        if resource is None:
+            raise CommandError(f"the server has no resource type {name!r}; `podium api-resources` lists them")
+        return resource
 
-    def find_kind(self, api_version: str, kind: str) -> Resource:
-        found = by_kind(self.resources(), api_version, kind) or by_kind(self.resources(fresh=True), api_version, kind)
-        if found is None:
+    def find_kind(self, api_version: str, kind: str) -> DiscoveredResource:
+        resource = find_by_kind(self.list_resources(), api_version, kind) or find_by_kind(
+            self.list_resources(fresh=True), api_version, kind
+        )
+        if resource is None:
             raise CommandError(f"the server has no kind {kind!r} in {api_version!r}; is its definition installed?")
-        return found
+        return resource
 
-    def category(self, word: str) -> list[Resource]:
-        return [entry for entry in self.resources() if word in entry.categories and entry.preferred]
+    def list_category(self, name: str) -> list[DiscoveredResource]:
+        return [entry for entry in self.list_resources() if name in entry.categories and entry.preferred]
 
-    def _load(self) -> Sequence[Resource] | None:
+    def _load_cache(self) -> Sequence[DiscoveredResource] | None:
         try:
-            if self._now - self._file.stat().st_mtime > KEEP_SECONDS:
+            if self._now - self._file.stat().st_mtime > CACHE_SECONDS:
                 return None
-            return msgspec.json.decode(self._file.read_bytes(), type=list[Resource])
+            return msgspec.json.decode(self._file.read_bytes(), type=list[DiscoveredResource])
         except (OSError, msgspec.MsgspecError):
             return None
 
-    def _save(self, resources: Sequence[Resource]) -> None:
+    def _save_cache(self, resources: Sequence[DiscoveredResource]) -> None:
         """Write the cache. A failure is ignored; the next run requests discovery again."""
         draft = self._file.with_suffix(f".{os.getpid()}")
         try:
@@ -84,64 +86,67 @@ class Discovery:
             return
 
 
-def folder() -> Path:
+def get_cache_directory() -> Path:
     return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "podium" / "discovery"
 
 
-def by_word(resources: Iterable[Resource], word: str) -> Resource | None:
+def find_by_name(resources: Iterable[DiscoveredResource], text: str) -> DiscoveredResource | None:
     """The first match; exact names take precedence over short names, short names over kinds."""
-    name, _, rest = word.lower().partition(".")
-    ranks: list[Resource | None] = [None, None, None]
+    name, _, qualifier = text.lower().partition(".")
+    ranks: list[DiscoveredResource | None] = [None, None, None]
     for entry in resources:
-        if not _in_group(entry, rest):
+        if not _matches_group(entry, qualifier):
             continue
-        called = (name in (entry.resource, entry.singular), name in entry.short_names, name == entry.kind.lower())
-        for rank, matches in enumerate(called):
+        name_matches = (name in (entry.resource, entry.singular), name in entry.short_names, name == entry.kind.lower())
+        for rank, matches in enumerate(name_matches):
             if matches and ranks[rank] is None:
                 ranks[rank] = entry
     return next((entry for entry in ranks if entry is not None), None)
 
 
-def _in_group(entry: Resource, rest: str) -> bool:
-    """``rest`` is the text after the first dot: "", a group or its first labels, or a version and a group."""
-    if not rest:
+def _matches_group(entry: DiscoveredResource, qualifier: str) -> bool:
+    """Whether the resource matches ``qualifier``, the text after the first dot: "", a group or its first labels, or a
+    version and a group."""
+    if not qualifier:
         return entry.preferred
-    if rest == entry.group or entry.group.startswith(rest + "."):
+    if qualifier == entry.group or entry.group.startswith(qualifier + "."):
         return entry.preferred
-    return rest in (f"{entry.version}.{entry.group}", entry.version if not entry.group else None)
+    return qualifier in (f"{entry.version}.{entry.group}", entry.version if not entry.group else None)
 
 
-def by_kind(resources: Iterable[Resource], api_version: str, kind: str) -> Resource | None:
+def find_by_kind(resources: Iterable[DiscoveredResource], api_version: str, kind: str) -> DiscoveredResource | None:
     return next((entry for entry in resources if entry.kind == kind and entry.api_version == api_version), None)
 
 
-def fetch(connection: Connection) -> list[Resource]:
+def fetch_resources(connection: ApiConnection) -> list[DiscoveredResource]:
     """Two requests if the server supports aggregated discovery, else one request per group version."""
-    found: list[Resource] = []
+    resources: list[DiscoveredResource] = []
     for root in ("/api", "/apis"):
-        document = connection.get(root, accept=AGGREGATED)
+        document = connection.get(root, accept=AGGREGATED_ACCEPT)
         if document.get("kind") == "APIGroupDiscoveryList":
-            found += parse_aggregated(document)
+            resources += parse_aggregated(document)
         else:
-            found += fetch_each(connection, root, document)
-    return found
+            resources += fetch_unaggregated(connection, root, document)
+    return resources
 
 
-def parse_aggregated(document: Object) -> list[Resource]:
-    found = []
+def parse_aggregated(document: Object) -> list[DiscoveredResource]:
+    resources = []
     for group in document.get("items") or ():
         name = (group.get("metadata") or {}).get("name", "")
         seen: set[str] = set()
         for version in group.get("versions") or ():
             for entry in version.get("resources") or ():
-                found.append(_aggregated(name, version["version"], entry, entry["resource"] not in seen))
+                resources.append(
+                    _parse_aggregated_resource(name, version["version"], entry, entry["resource"] not in seen)
+                )
                 seen.add(entry["resource"])
-    return found
+    return resources
 
 
-def _aggregated(group: str, version: str, entry: Object, preferred: bool) -> Resource:
+def _parse_aggregated_resource(group: str, version: str, entry: Object, preferred: bool) -> DiscoveredResource:
     kind = entry.get("responseKind") or {}
-    return Resource(
+    return DiscoveredResource(
         group=group,
         version=version,
         resource=entry["resource"],
@@ -156,35 +161,35 @@ def _aggregated(group: str, version: str, entry: Object, preferred: bool) -> Res
     )
 
 
-def fetch_each(connection: Connection, root: str, document: Object) -> list[Resource]:
+def fetch_unaggregated(connection: ApiConnection, root: str, document: Object) -> list[DiscoveredResource]:
     """Unaggregated discovery. Omits group versions that fail, such as those of an unavailable aggregated API server."""
-    found: list[Resource] = []
-    for group, versions in group_versions(document):
+    resources: list[DiscoveredResource] = []
+    for group, versions in list_group_versions(document):
         seen: set[str] = set()
         for version in versions:
             path = f"{root}/{group}/{version}" if group else f"{root}/{version}"
             try:
-                listed = parse_listed(group, version, connection.get(path), seen)
+                listed = parse_resource_list(group, version, connection.get(path), seen)
             except ApiError:
                 continue
             seen.update(entry.resource for entry in listed)
-            found += listed
-    return found
+            resources += listed
+    return resources
 
 
-def group_versions(document: Object) -> list[tuple[str, list[str]]]:
+def list_group_versions(document: Object) -> list[tuple[str, list[str]]]:
     """Each group with its versions, the preferred version first."""
     if "versions" in document:
         return [("", list(document["versions"]))]
     result = []
     for group in document.get("groups") or ():
-        first = (group.get("preferredVersion") or {}).get("version", "")
+        preferred = (group.get("preferredVersion") or {}).get("version", "")
         versions = [entry["version"] for entry in group["versions"]]
-        result.append((group["name"], sorted(versions, key=lambda version: version != first)))
+        result.append((group["name"], sorted(versions, key=lambda version: version != preferred)))
     return result
 
 
-def parse_listed(group: str, version: str, document: Object, seen: set[str]) -> list[Resource]:
+def parse_resource_list(group: str, version: str, document: Object, seen: set[str]) -> list[DiscoveredResource]:
     """Parse an ``APIResourceList``. It lists subresources as separate entries such as ``pods/log``."""
     subresources: dict[str, list[str]] = {}
     for entry in document.get("resources") or ():
@@ -192,7 +197,7 @@ def parse_listed(group: str, version: str, document: Object, seen: set[str]) -> 
         if sub:
             subresources.setdefault(name, []).append(sub)
     return [
-        Resource(
+        DiscoveredResource(
             group=entry.get("group") or group,
             version=entry.get("version") or version,
             resource=entry["name"],

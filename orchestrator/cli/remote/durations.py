@@ -8,11 +8,11 @@ import re
 from orchestrator.apimachinery.durations import parse_duration_with_days
 
 WEEK_SECONDS = 7 * 24 * 3600.0
-MOMENTS = "a revision, 10m, 14:05 or 2026-12-20T14:05:00Z"
-"""Examples of the values that ``--at`` accepts. The module ``moments`` parses them."""
+POINT_IN_TIME_EXAMPLES = "a revision, 10m, 14:05 or 2026-12-20T14:05:00Z"
+"""Examples of the values that ``--at`` accepts. The module ``point_in_time`` parses them."""
 
 
-def seconds(text: str) -> float:
+def parse_duration_argument(text: str) -> float:
     """An argparse type. As in kubectl, a bare number means seconds and a negative duration means one week."""
     if re.fullmatch(r"\d+(\.\d+)?", text):
         return float(text)

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 import yaml
 
 from orchestrator.api import yamltext
-from orchestrator.api.jsontext import TextError
+from orchestrator.api.jsontext import BodyParseError
 from orchestrator.cli.terminal import CommandError
 from orchestrator.client.kubeconfig import LOADER
 
@@ -25,75 +25,75 @@ class Manifest(NamedTuple):
     object: Object
 
 
-def read(paths: Sequence[str], *, recursive: bool = False) -> list[Manifest]:
+def read_manifests(paths: Sequence[str], *, recursive: bool = False) -> list[Manifest]:
     """All objects in order, with Lists replaced by their items. Raises ``CommandError`` with file and document."""
-    found: list[Manifest] = []
+    manifests: list[Manifest] = []
     for path in paths:
-        for source, text in texts(path, recursive):
-            found += parse(source, text)
-    if not found:
+        for source, text in iter_manifest_sources(path, recursive):
+            manifests += parse_manifests(source, text)
+    if not manifests:
         raise CommandError(f"there is no object in {', '.join(paths)}")
-    return found
+    return manifests
 
 
-def texts(path: str, recursive: bool) -> Iterator[tuple[str, bytes]]:
+def iter_manifest_sources(path: str, recursive: bool) -> Iterator[tuple[str, bytes]]:
     """The origin and the raw bytes of each manifest. The YAML parser detects UTF-8 or UTF-16."""
     if path == "-":
         yield "standard input", sys.stdin.buffer.read()
         return
     if path.startswith(("http://", "https://")):
-        yield path, fetch(path)
+        yield path, fetch_url(path)
         return
-    place = Path(path)
+    location = Path(path)
     try:
-        if not place.is_dir():
-            yield path, place.read_bytes()
+        if not location.is_dir():
+            yield path, location.read_bytes()
             return
-        files = place.rglob("*") if recursive else place.iterdir()
+        files = location.rglob("*") if recursive else location.iterdir()
         for file in sorted(file for file in files if file.suffix in SUFFIXES and file.is_file()):
             yield str(file), file.read_bytes()
     except OSError as error:
         raise CommandError(f"cannot read {path}: {error.strerror}") from error
 
 
-def fetch(url: str) -> bytes:
+def fetch_url(url: str) -> bytes:
     from urllib.request import urlopen
 
     try:
-        with urlopen(url, timeout=FETCH_SECONDS) as answer:
-            text: bytes = answer.read()
+        with urlopen(url, timeout=FETCH_SECONDS) as response:
+            text: bytes = response.read()
     except OSError as error:
         raise CommandError(f"cannot read {url}: {error}") from error
     return text
 
 
-def parse(source: str, text: str | bytes) -> list[Manifest]:
+def parse_manifests(source: str, text: str | bytes) -> list[Manifest]:
     """Parse YAML documents as the server does; JSON is valid YAML."""
     try:
-        documents = list(yamltext.documents(text, empty=True))
-    except TextError as error:
-        raise CommandError(f"{source} is not valid YAML{fault(text, error)}") from error
+        documents = list(yamltext.parse_documents(text, empty=True))
+    except BodyParseError as error:
+        raise CommandError(f"{source} is not valid YAML{describe_yaml_error(text, error)}") from error
     several = len(documents) > 1
-    found: list[Manifest] = []
+    manifests: list[Manifest] = []
     for number, document in enumerate(documents, 1):
-        place = f"{source} (document {number})" if several else source
-        found += [Manifest(place, checked(place, item)) for item in items(document)]
-    return found
+        location = f"{source} (document {number})" if several else source
+        manifests += [Manifest(location, validate_manifest(location, item)) for item in expand_list(document)]
+    return manifests
 
 
-def fault(text: str | bytes, error: TextError) -> str:
+def describe_yaml_error(text: str | bytes, error: BodyParseError) -> str:
     """The line number (from 1) and the reason of a YAML syntax error, as the end of an error message."""
     try:
         for _ in yaml.parse(text, Loader=LOADER):
             pass
-    except yaml.YAMLError as found:
-        mark = getattr(found, "problem_mark", None)
-        problem = getattr(found, "problem", None) or str(found).splitlines()[0]
-        return f" at line {mark.line + 1}: {problem}" if mark is not None else f": {problem}"
+    except yaml.YAMLError as yaml_error:
+        mark = getattr(yaml_error, "problem_mark", None)
+        reason = getattr(yaml_error, "problem", None) or str(yaml_error).splitlines()[0]
+        return f" at line {mark.line + 1}: {reason}" if mark is not None else f": {reason}"
     return f": {str(error).removeprefix('yaml: ')}"
 
 
-def items(document: Any) -> Iterable[Any]:
+def expand_list(document: Any) -> Iterable[Any]:
     """The items of a List, nothing for an empty document, else the document itself."""
     if document is None:
         return ()
@@ -108,7 +108,7 @@ def items(document: Any) -> Iterable[Any]:
     return (document,)
 
 
-def checked(source: str, document: Any) -> Object:
+def validate_manifest(source: str, document: Any) -> Object:
     if not isinstance(document, dict):
         raise CommandError(f"{source}: expected an object, found {type(document).__name__}")
     for field in ("apiVersion", "kind"):

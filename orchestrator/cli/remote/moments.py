@@ -8,21 +8,21 @@ from urllib.parse import quote
 
 from orchestrator.apimachinery.durations import parse_duration_with_days
 from orchestrator.apimachinery.timestamps import parse_time, rfc3339_micro
-from orchestrator.cli.remote.connection import ApiError, Connection
-from orchestrator.cli.remote.durations import MOMENTS
+from orchestrator.cli.remote.connection import ApiConnection, ApiError
+from orchestrator.cli.remote.durations import POINT_IN_TIME_EXAMPLES
 from orchestrator.cli.terminal import CommandError
 
-PATH = "/podium/v1/at/"
-_CLOCK = re.compile(r"\d{1,2}:\d{2}(:\d{2})?")
+AT_PATH = "/podium/v1/at/"
+_TIME_OF_DAY = re.compile(r"\d{1,2}:\d{2}(:\d{2})?")
 
 
-def server_form(text: str, now: datetime) -> str:
+def to_server_format(text: str, now: datetime) -> str:
     """Converts the value of ``--at`` to the server's format. A time without a zone gets the zone of ``now``."""
     text = text.strip().removesuffix("ago").strip()
     if text.isdecimal():
         return text
     try:
-        if _CLOCK.fullmatch(text):
+        if _TIME_OF_DAY.fullmatch(text):
             hour, minute, second = [*map(int, text.split(":")), 0][:3]
             at = now.replace(hour=hour, minute=minute, second=second, microsecond=0)
             return rfc3339_micro((at if at <= now else at - timedelta(days=1)).timestamp())
@@ -31,18 +31,18 @@ def server_form(text: str, now: datetime) -> str:
             return rfc3339_micro((at if at.tzinfo else at.replace(tzinfo=now.tzinfo)).timestamp())
         parse_duration_with_days(text)
     except ValueError:
-        raise CommandError(f"--at: expected {MOMENTS}, found {text!r}", code=2) from None
+        raise CommandError(f"--at: expected {POINT_IN_TIME_EXAMPLES}, found {text!r}", code=2) from None
     return text
 
 
-def enter(connection: Connection, at: str) -> float:
-    """Make ``connection`` read the cluster as it was at ``at``. Returns that moment in Unix seconds."""
+def pin_connection(connection: ApiConnection, at: str) -> float:
+    """Make ``connection`` read the cluster as it was at ``at``. Returns that time in Unix seconds."""
     try:
-        found = connection.get(PATH + quote(server_form(at, datetime.now().astimezone())))
+        resolved = connection.get(AT_PATH + quote(to_server_format(at, datetime.now().astimezone())))
     except ApiError as error:
         if error.code == 404:
             server = connection.access.server
             raise CommandError(f"{server} keeps no history that clients can read: it is not Podium") from error
         raise
-    connection.prefix = f"{PATH}{found['revision']}"
-    return parse_time(found["time"])
+    connection.prefix = f"{AT_PATH}{resolved['revision']}"
+    return parse_time(resolved["time"])

@@ -6,41 +6,42 @@ import sys
 from collections.abc import Sequence
 from typing import Any
 
-from orchestrator.apimachinery.selectors import selector_text
-from orchestrator.cli.remote.resource import Resource
-from orchestrator.cli.remote.session import Session
+from orchestrator.apimachinery.selectors import format_selector
+from orchestrator.cli.remote.resource import DiscoveredResource
+from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.terminal import CommandError
 
 Object = dict[str, Any]
-DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
+DEFAULT_CONTAINER_ANNOTATION = "kubectl.kubernetes.io/default-container"
 
 
-def one(session: Session, resource: Resource, name: str) -> Object:
-    """The pod itself; for a workload or Service its best pod by ``rank``. Raises ``CommandError`` if it has none."""
-    found = session.get(resource, name)
+def select_pod(session: CommandSession, resource: DiscoveredResource, name: str) -> Object:
+    """The pod itself; for a workload or Service its best pod by ``rank_pod``. Raises ``CommandError`` if it has
+    none."""
+    obj = session.get(resource, name)
     if resource.resource == "pods":
-        return found
-    selector = labels_of(found)
+        return obj
+    selector = format_pod_selector(obj)
     if not selector:
-        raise CommandError(f"{resource.title(name)} selects no pods")
-    pods = session.list(session.find("pods"), session.own_namespace, labels=selector)
+        raise CommandError(f"{resource.format_name(name)} selects no pods")
+    pods = session.list(session.find_resource("pods"), session.own_namespace, labels=selector)
     if not pods:
-        raise CommandError(f"{resource.title(name)} has no pods")
-    best = min(pods, key=rank)
+        raise CommandError(f"{resource.format_name(name)} has no pods")
+    best = min(pods, key=rank_pod)
     if len(pods) > 1:
         print(f"Found {len(pods)} pods, using pod/{best['metadata']['name']}", file=sys.stderr)
     return best
 
 
-def labels_of(obj: Object) -> str:
+def format_pod_selector(obj: Object) -> str:
     """The label selector of a workload or Service as a query parameter."""
     selector = (obj.get("spec") or {}).get("selector") or {}
     if obj["kind"] in ("Service", "ReplicationController"):
         return ",".join(f"{key}={value}" for key, value in sorted(selector.items()))
-    return selector_text(selector) if selector else ""
+    return format_selector(selector) if selector else ""
 
 
-def rank(pod: Object) -> tuple[bool, bool, bool, str]:
+def rank_pod(pod: Object) -> tuple[bool, bool, bool, str]:
     """Sort key, best pod first: not terminating, then running, then ready, then by name."""
     status = pod.get("status") or {}
     ready = any(entry["type"] == "Ready" and entry["status"] == "True" for entry in status.get("conditions") or ())
@@ -48,22 +49,22 @@ def rank(pod: Object) -> tuple[bool, bool, bool, str]:
     return "deletionTimestamp" in metadata, status.get("phase") != "Running", not ready, metadata["name"]
 
 
-def containers(pod: Object) -> list[str]:
+def list_container_names(pod: Object) -> list[str]:
     spec = pod.get("spec") or {}
     entries: Sequence[Object] = [*(spec.get("initContainers") or ()), *(spec.get("containers") or ())]
     return [entry["name"] for entry in entries]
 
 
-def container(pod: Object, wanted: str) -> str:
+def select_container(pod: Object, wanted: str) -> str:
     """The container ``wanted``, else the pod's default container. Raises ``CommandError`` for an unknown name."""
     name = pod["metadata"]["name"]
-    known = containers(pod) + [entry["name"] for entry in (pod["spec"].get("ephemeralContainers") or ())]
+    all_names = list_container_names(pod) + [entry["name"] for entry in (pod["spec"].get("ephemeralContainers") or ())]
     if wanted:
-        if wanted not in known:
-            raise CommandError(f"pod/{name} has no container {wanted!r}; it has {', '.join(known)}")
+        if wanted not in all_names:
+            raise CommandError(f"pod/{name} has no container {wanted!r}; it has {', '.join(all_names)}")
         return wanted
-    default: str = (pod["metadata"].get("annotations") or {}).get(DEFAULT_CONTAINER, "")
-    if default in known:
+    default: str = (pod["metadata"].get("annotations") or {}).get(DEFAULT_CONTAINER_ANNOTATION, "")
+    if default in all_names:
         return default
     names = [entry["name"] for entry in pod["spec"]["containers"]]
     if len(names) > 1:

@@ -7,7 +7,7 @@ from urllib.parse import quote
 import msgspec
 
 
-class Resource(msgspec.Struct, frozen=True):
+class DiscoveredResource(msgspec.Struct, frozen=True):
     """A resource from API discovery. ``preferred``: its version is the preferred one of its group."""
 
     group: str
@@ -31,13 +31,14 @@ class Resource(msgspec.Struct, frozen=True):
         """The full name: ``deployments.apps``."""
         return f"{self.resource}.{self.group}" if self.group else self.resource
 
-    def title(self, name: str) -> str:
+    def format_name(self, name: str) -> str:
         """The object's name in output, as kubectl prints it: ``deployment.apps/web``."""
         singular = self.singular or self.kind.lower()
         return f"{singular}.{self.group}/{name}" if self.group else f"{singular}/{name}"
 
-    def path(self, namespace: str = "", name: str = "", subresource: str = "") -> str:
-        """``/apis/apps/v1/namespaces/default/deployments/web/scale``. Without a namespace: all namespaces."""
+    def build_path(self, namespace: str = "", name: str = "", subresource: str = "") -> str:
+        """Build a URL path such as ``/apis/apps/v1/namespaces/default/deployments/web/scale``. Without a namespace, the
+        path covers all namespaces."""
         parts = [f"/apis/{self.group}" if self.group else "/api", self.version]
         if namespace and self.namespaced:
             parts += ["namespaces", quote(namespace)]

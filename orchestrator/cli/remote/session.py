@@ -10,18 +10,18 @@ from pathlib import Path
 from typing import Any
 
 from orchestrator.cli.remote import access, discovery
-from orchestrator.cli.remote.connection import JSON, MERGE, Connection, Query
-from orchestrator.cli.remote.durations import MOMENTS
-from orchestrator.cli.remote.resource import Resource
+from orchestrator.cli.remote.connection import JSON, MERGE, ApiConnection, Query
+from orchestrator.cli.remote.durations import POINT_IN_TIME_EXAMPLES
+from orchestrator.cli.remote.resource import DiscoveredResource
 
 Object = dict[str, Any]
-MANAGER = "podium"
+FIELD_MANAGER = "podium"
 """The default field manager of writes."""
-PAGE = 500
+PAGE_SIZE = 500
 """Maximum number of objects per page of a list."""
 
 
-def arguments(parser: argparse.ArgumentParser, *, every_namespace: bool = False) -> None:
+def add_cluster_arguments(parser: argparse.ArgumentParser, *, every_namespace: bool = False) -> None:
     """Declare the options that select cluster and namespace."""
     group = parser.add_argument_group("which cluster")
     group.add_argument("--kubeconfig", metavar="FILE", help="use this file instead of $KUBECONFIG or ~/.kube/config")
@@ -31,36 +31,41 @@ def arguments(parser: argparse.ArgumentParser, *, every_namespace: bool = False)
         group.add_argument("-A", "--all-namespaces", action="store_true", help="select objects in all namespaces")
 
 
-def moment(parser: argparse.ArgumentParser, name: str = "--at", text: str = "read what was then") -> None:
-    """Declare an option that selects an earlier moment. ``Session.begin`` uses ``--at``."""
-    parser.add_argument(name, metavar="REVISION|TIME", help=f"{text}: {MOMENTS}")
+def add_point_in_time_argument(
+    parser: argparse.ArgumentParser, name: str = "--at", text: str = "read what was then"
+) -> None:
+    """Declare an option that selects an earlier point in time. ``CommandSession.from_options`` uses ``--at``."""
+    parser.add_argument(name, metavar="REVISION|TIME", help=f"{text}: {POINT_IN_TIME_EXAMPLES}")
 
 
-class Session:
-    """``namespace`` is "" for all namespaces. At the end of its ``with`` block it prints the server's warnings."""
+class CommandSession:
+    """The state of one run of a verb. ``namespace`` is "" for all namespaces. At the end of its ``with`` block the
+    session prints the server's warnings."""
 
-    def __init__(self, connection: Connection, served: discovery.Discovery, namespace: str, now: float) -> None:
+    def __init__(
+        self, connection: ApiConnection, api_discovery: discovery.Discovery, namespace: str, now: float
+    ) -> None:
         self.connection = connection
-        self.discovery = served
+        self.discovery = api_discovery
         self.namespace = namespace
         self.own_namespace = namespace or connection.access.namespace
         """The namespace for new objects and for objects selected by name."""
         self.now = now
 
     @classmethod
-    def begin(cls, options: argparse.Namespace) -> Session:
-        found = access.find(options.kubeconfig, options.context, os.environ, Path.home())
-        connection = Connection(found)
+    def from_options(cls, options: argparse.Namespace) -> CommandSession:
+        cluster_access = access.load_access(options.kubeconfig, options.context, os.environ, Path.home())
+        connection = ApiConnection(cluster_access)
         now = time.time()
-        namespace = "" if getattr(options, "all_namespaces", False) else options.namespace or found.namespace
-        served = discovery.Discovery(connection, discovery.folder(), now)
+        namespace = "" if getattr(options, "all_namespaces", False) else options.namespace or cluster_access.namespace
+        api_discovery = discovery.Discovery(connection, discovery.get_cache_directory(), now)
         if getattr(options, "at", None):
             from orchestrator.cli.remote import moments
 
-            now = moments.enter(connection, options.at)
-        return cls(connection, served, namespace, now)
+            now = moments.pin_connection(connection, options.at)
+        return cls(connection, api_discovery, namespace, now)
 
-    def __enter__(self) -> Session:
+    def __enter__(self) -> CommandSession:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -68,24 +73,24 @@ class Session:
             print(f"warning: {warning}", file=sys.stderr)
         self.connection.close()
 
-    def place(self, resource: Resource, obj: Object | None = None) -> str:
+    def resolve_namespace(self, resource: DiscoveredResource, obj: Object | None = None) -> str:
         """The namespace of an object: from its metadata if set, else the session's; "" for cluster-scoped resources."""
         if not resource.namespaced:
             return ""
         return ((obj or {}).get("metadata") or {}).get("namespace") or self.own_namespace
 
-    def get(self, resource: Resource, name: str, namespace: str | None = None) -> Object:
-        return self.connection.get(resource.path(self._in(resource, namespace), name))
+    def get(self, resource: DiscoveredResource, name: str, namespace: str | None = None) -> Object:
+        return self.connection.get(resource.build_path(self._default_namespace(resource, namespace), name))
 
     def list(
-        self, resource: Resource, namespace: str | None = None, *, labels: str = "", fields: str = ""
+        self, resource: DiscoveredResource, namespace: str | None = None, *, labels: str = "", fields: str = ""
     ) -> list[Object]:
         """All objects of all pages, with apiVersion and kind set."""
         items: list[Object] = []
         token = ""
-        path = resource.path(self.namespace if namespace is None else namespace)
+        path = resource.build_path(self.namespace if namespace is None else namespace)
         while True:
-            query: Query = {"labelSelector": labels, "fieldSelector": fields, "limit": PAGE, "continue": token}
+            query: Query = {"labelSelector": labels, "fieldSelector": fields, "limit": PAGE_SIZE, "continue": token}
             page = self.connection.get(path, query)
             items += [
                 {"apiVersion": resource.api_version, "kind": resource.kind, **item} for item in page.get("items") or ()
@@ -94,13 +99,15 @@ class Session:
             if not token:
                 return items
 
-    def create(self, resource: Resource, obj: Object, *, dry_run: bool = False) -> Object:
-        query = {"fieldManager": MANAGER, "fieldValidation": "Strict", "dryRun": "All" if dry_run else ""}
-        return self.connection.call("POST", resource.path(self.place(resource, obj)), query, obj)[1]
+    def create(self, resource: DiscoveredResource, obj: Object, *, dry_run: bool = False) -> Object:
+        query = {"fieldManager": FIELD_MANAGER, "fieldValidation": "Strict", "dryRun": "All" if dry_run else ""}
+        return self.connection.request("POST", resource.build_path(self.resolve_namespace(resource, obj)), query, obj)[
+            1
+        ]
 
     def patch(
         self,
-        resource: Resource,
+        resource: DiscoveredResource,
         name: str,
         body: Any,
         *,
@@ -109,14 +116,14 @@ class Session:
         subresource: str = "",
         dry_run: bool = False,
     ) -> Object:
-        query = {"fieldManager": MANAGER, "dryRun": "All" if dry_run else ""}
-        path = resource.path(self._in(resource, namespace), name, subresource)
-        return self.connection.call("PATCH", path, query, body, accept=JSON, content=kind)[1]
+        query = {"fieldManager": FIELD_MANAGER, "dryRun": "All" if dry_run else ""}
+        path = resource.build_path(self._default_namespace(resource, namespace), name, subresource)
+        return self.connection.request("PATCH", path, query, body, accept=JSON, content=kind)[1]
 
-    def find(self, word: str) -> Resource:
-        return self.discovery.find(word)
+    def find_resource(self, name: str) -> DiscoveredResource:
+        return self.discovery.find_resource(name)
 
-    def _in(self, resource: Resource, namespace: str | None) -> str:
+    def _default_namespace(self, resource: DiscoveredResource, namespace: str | None) -> str:
         if not resource.namespaced:
             return ""
         return self.own_namespace if namespace is None else namespace

@@ -9,7 +9,7 @@ from urllib.parse import urlencode
 
 import aiohttp
 
-from orchestrator.cli.remote.connection import ApiError, Connection, decoded
+from orchestrator.cli.remote.connection import ApiConnection, ApiError, decode_response_body
 from orchestrator.cli.terminal import CommandError
 from orchestrator.client.credentials import build_authorization_headers, create_tls_context
 
@@ -19,8 +19,8 @@ V5, V4 = "v5.channel.k8s.io", "v4.channel.k8s.io"
 
 
 @asynccontextmanager
-async def connect(
-    connection: Connection, path: str, query: Sequence[tuple[str, str]], protocols: Sequence[str]
+async def open_websocket(
+    connection: ApiConnection, path: str, query: Sequence[tuple[str, str]], protocols: Sequence[str]
 ) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
     """Open a WebSocket. Raises ``ApiError`` with the server's message when it refuses the upgrade."""
     access = connection.access
@@ -34,17 +34,17 @@ async def connect(
                 url, protocols=protocols, max_msg_size=MAX_MESSAGE_BYTES, heartbeat=HEARTBEAT_SECONDS, **options
             )
         except aiohttp.WSServerHandshakeError as error:
-            raise await refusal(session, url, error.status) from error
+            raise await fetch_upgrade_error(session, url, error.status) from error
         except (aiohttp.ClientError, OSError) as error:
             raise CommandError(f"cannot reach {access.server}: {error}") from error
         async with socket:
             yield socket
 
 
-async def refusal(session: aiohttp.ClientSession, url: str, code: int) -> CommandError:
+async def fetch_upgrade_error(session: aiohttp.ClientSession, url: str, code: int) -> CommandError:
     """The error of a refused upgrade. aiohttp drops its body, so this repeats the request as a plain GET."""
-    async with session.get(url) as answer:
-        status = decoded(await answer.read(), answer.status)
-    if answer.status == code:
+    async with session.get(url) as response:
+        status = decode_response_body(await response.read(), response.status)
+    if response.status == code:
         return ApiError(status)
     return CommandError(f"the server refused the stream with {code}")

@@ -13,8 +13,8 @@ QUIET_SECONDS = 1.0
 REFRESHES_PER_SECOND = 10
 
 
-class Progress:
-    """A spinner with one line of text on standard error; ``say`` replaces the text."""
+class ProgressSpinner:
+    """A spinner with one line of text on standard error; ``set_text`` replaces the text."""
 
     def __init__(self, text: str) -> None:
         self._text = text
@@ -22,10 +22,10 @@ class Progress:
         self._live: Any = None
         self._ended = False
         self._lock = threading.Lock()
-        self._timer = threading.Timer(QUIET_SECONDS, self._show)
+        self._timer = threading.Timer(QUIET_SECONDS, self._start_spinner)
         self._timer.daemon = True
 
-    def say(self, text: str) -> None:
+    def set_text(self, text: str) -> None:
         with self._lock:
             self._text = text
             if self._spinner is not None:
@@ -42,7 +42,7 @@ class Progress:
             if self._live is not None:
                 self._live.stop()
 
-    def _show(self) -> None:
+    def _start_spinner(self) -> None:
         from rich.console import Console
         from rich.live import Live
         from rich.spinner import Spinner
@@ -64,11 +64,12 @@ class Progress:
 
 
 @contextmanager
-def progress(text: str) -> Iterator[Progress]:
-    """``with progress("waiting for deployment/web") as shown: ... shown.say("2 of 3 ready")``."""
-    shown = Progress(text)
-    shown.begin()
+def show_progress(text: str) -> Iterator[ProgressSpinner]:
+    """Show a spinner while the block runs: ``with show_progress("waiting for deployment/web") as spinner: ...
+    spinner.set_text("2 of 3 ready")``."""
+    spinner = ProgressSpinner(text)
+    spinner.begin()
     try:
-        yield shown
+        yield spinner
     finally:
-        shown.end()
+        spinner.end()

@@ -7,22 +7,22 @@ from collections.abc import Sequence
 GAP = 3
 
 
-def widths(rows: Sequence[Sequence[str]], least: Sequence[int] = ()) -> list[int]:
-    """The width of each column, at least ``least``: the widths of rows that are already printed."""
-    found = list(least)
+def compute_column_widths(rows: Sequence[Sequence[str]], minimums: Sequence[int] = ()) -> list[int]:
+    """Compute the width of each column. ``minimums`` are the widths of rows that are already printed."""
+    result = list(minimums)
     for row in rows:
-        found.extend([0] * (len(row) - len(found)))
+        result.extend([0] * (len(row) - len(result)))
         for index, cell in enumerate(row):
-            found[index] = max(found[index], len(cell))
-    return found
+            result[index] = max(result[index], len(cell))
+    return result
 
 
-def line(row: Sequence[str], columns: Sequence[int], gap: int = GAP) -> str:
+def format_row(row: Sequence[str], columns: Sequence[int], gap: int = GAP) -> str:
     padded = [cell.ljust(width + gap) for cell, width in zip(row, columns, strict=False)]
     return "".join(padded).rstrip()
 
 
-def table(rows: Sequence[Sequence[str]], gap: int = GAP) -> list[str]:
+def format_table(rows: Sequence[Sequence[str]], gap: int = GAP) -> list[str]:
     """Format all rows, including the header row."""
-    columns = widths(rows)
-    return [line(row, columns, gap) for row in rows]
+    columns = compute_column_widths(rows)
+    return [format_row(row, columns, gap) for row in rows]

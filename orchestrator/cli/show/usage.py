@@ -7,15 +7,15 @@ from typing import Any
 from orchestrator.apimachinery.quantity import Quantity
 
 Object = dict[str, Any]
-ROOT = "/apis/metrics.k8s.io/v1beta1"
+METRICS_ROOT = "/apis/metrics.k8s.io/v1beta1"
 MEBI = 2**20
 
 
-def usage(entry: Object) -> tuple[int, int]:
+def parse_usage(entry: Object) -> tuple[int, int]:
     """CPU in thousandths of a core, and memory in bytes."""
     used = entry.get("usage") or {}
     return Quantity.parse(used.get("cpu", "0")).milli(), Quantity.parse(used.get("memory", "0")).value()
 
 
-def amounts(used: tuple[int, int]) -> list[str]:
+def format_usage(used: tuple[int, int]) -> list[str]:
     return [f"{used[0]}m", f"{used[1] // MEBI}Mi"]

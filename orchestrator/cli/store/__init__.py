@@ -13,7 +13,7 @@ from orchestrator.daemon import datadir
 if TYPE_CHECKING:
     from orchestrator.store.sealing import Keyring
 
-WORDS = {
+SUBCOMMANDS = {
     "serve": "run only the store, behind etcd's v3 JSON gateway",
     "status": "print revision, number of keys, size and alarm",
     "check": "verify the log on disk and list any damage",
@@ -24,29 +24,29 @@ WORDS = {
     "rotate": "add a new encryption key for Secrets",
     "member": "list, add, promote or remove members of the store",
 }
-"""Each subcommand is ``orchestrator.cli.store.<word>`` with ``arguments(parser)`` and ``run(options) -> exit code``."""
+"""Each subcommand is ``orchestrator.cli.store.<name>`` with ``arguments(parser)`` and ``run(options) -> exit code``."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    words = parser.add_subparsers(dest="word", required=True, metavar="WORD")
-    for word, help in WORDS.items():
-        inner = words.add_parser(word, help=help, description=help, allow_abbrev=False)
-        place(inner, None)
-        module(word).arguments(inner)
+    subparsers = parser.add_subparsers(dest="word", required=True, metavar="WORD")
+    for name, help_text in SUBCOMMANDS.items():
+        subparser = subparsers.add_parser(name, help=help_text, description=help_text, allow_abbrev=False)
+        add_data_dir_argument(subparser, None)
+        module(name).arguments(subparser)
 
 
-def place(parser: argparse.ArgumentParser, default: object = argparse.SUPPRESS) -> None:
+def add_data_dir_argument(parser: argparse.ArgumentParser, default: object = argparse.SUPPRESS) -> None:
     """Declare ``--data-dir``. Nested actions (``store member list``) accept it too, after the action's name."""
-    help = "data directory of the cluster (default ~/.podium)"
-    parser.add_argument("--data-dir", type=Path, default=default, help=help)
+    help_text = "data directory of the cluster (default ~/.podium)"
+    parser.add_argument("--data-dir", type=Path, default=default, help=help_text)
 
 
-def keys_option(parser: argparse.ArgumentParser) -> None:
+def add_keys_argument(parser: argparse.ArgumentParser) -> None:
     """Declare ``--encryption-keys``, for subcommands that read a log that may be encrypted."""
     parser.add_argument("--encryption-keys", type=Path, metavar="FILE", help="key file of an encrypted log")
 
 
-def keys_of(options: argparse.Namespace) -> Keyring | None:
+def load_keyring(options: argparse.Namespace) -> Keyring | None:
     """The keys of ``--encryption-keys``, or None. Raises ``CommandError`` if the file is missing or unusable."""
     from orchestrator.store.sealing import KeysUnusable, load_keys
 
@@ -61,17 +61,17 @@ def keys_of(options: argparse.Namespace) -> Keyring | None:
         raise CommandError(f"podium store: {error}") from error
 
 
-def module(word: str):  # type: ignore[no-untyped-def]
-    return importlib.import_module(f"orchestrator.cli.store.{word}")
+def module(name: str):  # type: ignore[no-untyped-def]
+    return importlib.import_module(f"orchestrator.cli.store.{name}")
 
 
 def run(options: argparse.Namespace) -> int:
-    options.data_dir = (options.data_dir or datadir.default()).expanduser().absolute()
+    options.data_dir = (options.data_dir or datadir.default_data_dir()).expanduser().absolute()
     code: int = module(options.word).run(options)
     return code
 
 
-def log_path(options: argparse.Namespace) -> Path:
+def find_log_path(options: argparse.Namespace) -> Path:
     """The path of the log. Raises ``CommandError`` if it does not exist."""
     path: Path = options.data_dir / "store" / "log.sqlite"
     if not path.exists():

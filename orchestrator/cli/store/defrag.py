@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 
-from orchestrator.cli.store import log_path
+from orchestrator.cli.store import find_log_path
 from orchestrator.cli.terminal import CommandError
 from orchestrator.store.errors import LogError
 
@@ -17,7 +17,7 @@ def run(options: argparse.Namespace) -> int:
     from orchestrator.store.repair import defragment
 
     try:
-        before, after = defragment(str(log_path(options)))
+        before, after = defragment(str(find_log_path(options)))
     except LogError as error:
         raise CommandError(f"podium store defrag: {error}") from error
     print(f"{before:,} bytes before, {after:,} after")

@@ -16,52 +16,54 @@ from orchestrator.cli.terminal import CommandError
 TIMEOUT_SECONDS = 60.0
 
 
-def arguments(parser: argparse.ArgumentParser) -> None:
+def add_endpoint_argument(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--endpoint", metavar="URL", help="URL of the store's gateway (default: the socket in the data directory)"
     )
 
 
-def socket_path(data_dir: Path) -> Path:
+def get_socket_path(data_dir: Path) -> Path:
     return data_dir / "store" / "gateway.sock"
 
 
-def ask(options: argparse.Namespace, path: str, body: dict[str, Any] | None = None) -> dict[str, Any]:
-    """Send a request and return the answer. Raises ``CommandError`` when it fails."""
-    for answer in stream(options, path, body):
-        return answer
+def send_request(options: argparse.Namespace, path: str, body: dict[str, Any] | None = None) -> dict[str, Any]:
+    """Send a request and return the response. Raises ``CommandError`` when it fails."""
+    for response in stream_response(options, path, body):
+        return response
     raise CommandError(f"podium store: no answer to {path}")
 
 
-def stream(options: argparse.Namespace, path: str, body: dict[str, Any] | None = None) -> Iterator[dict[str, Any]]:
-    """Send a request and yield each JSON line of the answer. Raises ``CommandError`` when it fails."""
-    connection = _connection(options)
+def stream_response(
+    options: argparse.Namespace, path: str, body: dict[str, Any] | None = None
+) -> Iterator[dict[str, Any]]:
+    """Send a request and yield each JSON line of the response. Raises ``CommandError`` when it fails."""
+    connection = _create_connection(options)
     try:
         connection.request("POST", f"/v3/{path}", json.dumps(body or {}))
-        answer = connection.getresponse()
-        for line in answer:
-            found = json.loads(line)
-            if answer.status != 200 or "error" in found:
-                raise CommandError(f"podium store: {found.get('error', found)}")
-            yield found
+        response = connection.getresponse()
+        for line in response:
+            document = json.loads(line)
+            if response.status != 200 or "error" in document:
+                raise CommandError(f"podium store: {document.get('error', document)}")
+            yield document
     except (OSError, http.client.HTTPException, ValueError) as error:
-        raise CommandError(f"podium store: cannot ask {_named(options)}: {error}") from error
+        raise CommandError(f"podium store: cannot ask {_describe_endpoint(options)}: {error}") from error
     finally:
         connection.close()
 
 
-def _named(options: argparse.Namespace) -> str:
-    return options.endpoint or str(socket_path(options.data_dir))
+def _describe_endpoint(options: argparse.Namespace) -> str:
+    return options.endpoint or str(get_socket_path(options.data_dir))
 
 
-def _connection(options: argparse.Namespace) -> http.client.HTTPConnection:
+def _create_connection(options: argparse.Namespace) -> http.client.HTTPConnection:
     if options.endpoint:
         url = urlsplit(options.endpoint if "://" in options.endpoint else f"http://{options.endpoint}")
         return http.client.HTTPConnection(url.hostname or "127.0.0.1", url.port or 2379, timeout=TIMEOUT_SECONDS)
-    return _Local(socket_path(options.data_dir))
+    return _UnixHttpConnection(get_socket_path(options.data_dir))
 
 
-class _Local(http.client.HTTPConnection):
+class _UnixHttpConnection(http.client.HTTPConnection):
     """HTTP over a Unix domain socket."""
 
     def __init__(self, path: Path) -> None:

@@ -13,10 +13,10 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(options: argparse.Namespace) -> int:
-    from orchestrator.store.sealing import KeysUnusable, load_keys, rotate
+    from orchestrator.store.sealing import KeysUnusable, load_keys, rotate_keys
 
     try:
-        name = rotate(options.file)
+        name = rotate_keys(options.file)
         others = load_keys(options.file).names[1:]
     except (OSError, KeysUnusable) as error:
         raise CommandError(f"podium store rotate: {error}") from error

@@ -17,8 +17,8 @@ from orchestrator.cli.terminal import CommandError
 from orchestrator.daemon.config import ClusterConfig, parse_listen
 from orchestrator.daemon.errors import ConfigError
 from orchestrator.daemon.loop import new_loop
-from orchestrator.daemon.process import plain_logs, tune
-from orchestrator.memory.housekeeper import Housekeeper
+from orchestrator.daemon.process import configure_logging, tune_process
+from orchestrator.memory.housekeeper import MemoryHousekeeper
 
 DEFAULT_LISTEN = "127.0.0.1:2379"
 """etcd's default port."""
@@ -41,57 +41,57 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace) -> int:
     try:
-        config = configured(options)
+        config = build_store_config(options)
     except (ConfigError, ValueError) as error:
         raise CommandError(f"podium store serve: {error}", code=2) from error
-    tune()
+    tune_process()
     try:
         with asyncio.Runner(loop_factory=new_loop) as runner:
-            runner.run(serve(config, options.quota_bytes))
+            runner.run(serve_store(config, options.quota_bytes))
     except (StartFailed, OSError) as error:
-        raise CommandError(f"podium store serve: {_cause(error)}") from error
+        raise CommandError(f"podium store serve: {_find_root_cause(error)}") from error
     return 0
 
 
-def _cause(error: BaseException) -> BaseException:
+def _find_root_cause(error: BaseException) -> BaseException:
     while isinstance(error, StartFailed) and error.__cause__ is not None:
         error = error.__cause__
     return error
 
 
-def configured(options: argparse.Namespace) -> ClusterConfig:
+def build_store_config(options: argparse.Namespace) -> ClusterConfig:
     """The configuration from the options. For a member of a group also creates its keys. Raises ``ConfigError``."""
-    listen, members = parse_listen(options.listen), _members(options.members)
+    listen, members = parse_listen(options.listen), _parse_members(options.members)
     config = ClusterConfig(data_dir=options.data_dir, listen=listen, nodes=0, member=options.member, members=members)
     if config.member:
-        from orchestrator.composition.pki import prepare_member
+        from orchestrator.composition.pki import ensure_member_certificate
 
         assert config.data_dir is not None
-        prepare_member(
+        ensure_member_certificate(
             options.authority or config.data_dir / "pki", config.data_dir / "pki", config.member, time.time()
         )
     return config
 
 
-def _members(text: str) -> dict[int, str]:
+def _parse_members(text: str) -> dict[int, str]:
     """Parse ``1=HOST:PORT,2=...`` to addresses by member number. Raises ``ConfigError``."""
     members = {}
-    for one in filter(None, text.split(",")):
-        number, _, address = one.partition("=")
+    for entry in filter(None, text.split(",")):
+        number, _, address = entry.partition("=")
         if not number.isdigit() or ":" not in address:
-            raise ConfigError("members", f"expected NUMBER=HOST:PORT, found {one!r}")
+            raise ConfigError("members", f"expected NUMBER=HOST:PORT, found {entry!r}")
         host, port = parse_listen(address)
         members[int(number)] = f"tcp://{host}:{port}"
     return members
 
 
-async def serve(config: ClusterConfig, quota_bytes: int | None) -> None:
-    plain_logs()
+async def serve_store(config: ClusterConfig, quota_bytes: int | None) -> None:
+    configure_logging()
     from actors import Mailbox, System, child, rest_for_one
     from orchestrator.composition import membership
-    from orchestrator.composition.specs import RESTART_BACKOFF, group, member_spec
-    from orchestrator.store.connection import connect_prompt
-    from orchestrator.store.gateway.door import Gateway, Listening
+    from orchestrator.composition.specs import RESTART_BACKOFF, build_component_spec, build_supervisor
+    from orchestrator.store.connection import connect_inline
+    from orchestrator.store.gateway.door import EtcdGateway, GetGatewayUrl
     from orchestrator.store.protocol import SetQuota
     from orchestrator.store.sqlite_log import RESERVED_BYTES, SqliteLog
     from orchestrator.store.store import Store
@@ -102,25 +102,27 @@ async def serve(config: ClusterConfig, quota_bytes: int | None) -> None:
     assert config.data_dir is not None
     assert config.listen is not None
     path = str(config.data_dir / "store" / "log.sqlite")
-    async with System(membership.system_name(config.member) if config.member else "store") as system:
-        await membership.connect(system, config)
-        log = SqliteLog(path, reserved_bytes=RESERVED_BYTES, connect=connect_prompt)
-        name, several = membership.store_name(config), membership.group(system, config)
+    async with System(membership.format_system_name(config.member) if config.member else "store") as system:
+        await membership.connect_to_members(system, config)
+        log = SqliteLog(path, reserved_bytes=RESERVED_BYTES, connect=connect_inline)
+        name, member_group = membership.format_store_name(config), membership.build_raft_group(system, config)
         store = child(
-            lambda: Store(log, member=name, group=several),
+            lambda: Store(log, member=name, group=member_group),
             name="store",
             mailbox=Mailbox(8192),
             later=8192,
             backoff=RESTART_BACKOFF,
         )
-        ref = system.ref(membership.STORE)
-        lookout = member_spec(lambda: membership.PeerMonitor(ref, config), "lookout")
-        await system.spawn(group(rest_for_one, store, lookout), name="server")
-        await system.spawn(member_spec(Housekeeper, "housekeeper"))
+        ref = system.ref(membership.STORE_PATH)
+        peer_monitor = build_component_spec(lambda: membership.PeerMonitor(ref, config), "lookout")
+        await system.spawn(build_supervisor(rest_for_one, store, peer_monitor), name="server")
+        await system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
         if quota_bytes is not None:
             await ref.ask(SetQuota(quota_bytes))
         host, port = config.listen
-        await system.spawn(child(lambda: Gateway(ref, host=host, port=port), name="gateway", mailbox=Mailbox(16_384)))
-        url = await system.ref("gateway").ask(Listening())
+        await system.spawn(
+            child(lambda: EtcdGateway(ref, host=host, port=port), name="gateway", mailbox=Mailbox(16_384))
+        )
+        url = await system.ref("gateway").ask(GetGatewayUrl())
         print(f"serving {path} at {url} · pid {os.getpid()}\nCtrl-C stops it", flush=True)
         await stopped.wait()

@@ -8,10 +8,10 @@ from base64 import b64decode
 from collections.abc import Iterator
 from pathlib import Path
 
-from orchestrator.cli.store import gateway, keys_of, keys_option, place
+from orchestrator.cli.store import add_data_dir_argument, add_keys_argument, gateway, load_keyring
 from orchestrator.cli.terminal import CommandError
 from orchestrator.store.errors import LogError
-from orchestrator.store.snapshot import Unreadable
+from orchestrator.store.snapshot import UnreadableSnapshot
 from orchestrator.store.snapshot_file import SnapshotDamaged
 
 
@@ -19,8 +19,8 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION")
     save = actions.add_parser("save", help="save the state of a running or stopped store")
     save.add_argument("file", type=Path)
-    keys_option(save)
-    gateway.arguments(save)
+    add_keys_argument(save)
+    gateway.add_endpoint_argument(save)
     restore = actions.add_parser("restore", help="create a store from a snapshot, in a directory without one")
     restore.add_argument("file", type=Path)
     restore.add_argument(
@@ -33,40 +33,42 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     status = actions.add_parser("status", help="verify a snapshot and print its revision, keys and size")
     status.add_argument("file", type=Path)
     for action in (save, restore, status):
-        place(action)
+        add_data_dir_argument(action)
 
 
 def run(options: argparse.Namespace) -> int:
     try:
-        return {"save": save, "restore": restore, "status": status}[options.action](options)
-    except (LogError, SnapshotDamaged, Unreadable) as error:
+        return {"save": save_snapshot, "restore": restore_snapshot, "status": print_snapshot_status}[options.action](
+            options
+        )
+    except (LogError, SnapshotDamaged, UnreadableSnapshot) as error:
         raise CommandError(f"podium store snapshot {options.action}: {error}") from error
     except OSError as error:
         raise CommandError(f"podium store snapshot {options.action}: {error.filename}: {error.strerror}") from error
 
 
-def save(options: argparse.Namespace) -> int:
+def save_snapshot(options: argparse.Namespace) -> int:
     from orchestrator.store.backup import save_offline
-    from orchestrator.store.snapshot_file import verify, write
+    from orchestrator.store.snapshot_file import verify_snapshot_file, write_snapshot_file
 
-    offline = not options.endpoint and not gateway.socket_path(options.data_dir).exists()
+    offline = not options.endpoint and not gateway.get_socket_path(options.data_dir).exists()
     if offline:
-        from orchestrator.cli.store import log_path
+        from orchestrator.cli.store import find_log_path
 
-        size = asyncio.run(save_offline(str(log_path(options)), options.file, keys_of(options)))
+        size = asyncio.run(save_offline(str(find_log_path(options)), options.file, load_keyring(options)))
     else:
-        size = write(options.file, pieces(options))
-    print(f"{options.file}: {size:,} bytes, {verify(options.file)} chunks, whole")
+        size = write_snapshot_file(options.file, stream_snapshot_chunks(options))
+    print(f"{options.file}: {size:,} bytes, {verify_snapshot_file(options.file)} chunks, whole")
     return 0
 
 
-def pieces(options: argparse.Namespace) -> Iterator[bytes]:
-    for line in gateway.stream(options, "maintenance/snapshot"):
+def stream_snapshot_chunks(options: argparse.Namespace) -> Iterator[bytes]:
+    for line in gateway.stream_response(options, "maintenance/snapshot"):
         yield b64decode(line["result"].get("blob", ""))
 
 
-def restore(options: argparse.Namespace) -> int:
-    from orchestrator.store.backup import restore as make
+def restore_snapshot(options: argparse.Namespace) -> int:
+    from orchestrator.store.backup import restore_snapshot as make
 
     path = options.data_dir / "store" / "log.sqlite"
     if path.exists():
@@ -76,9 +78,9 @@ def restore(options: argparse.Namespace) -> int:
     return 0
 
 
-def status(options: argparse.Namespace) -> int:
-    from orchestrator.store.backup import describe
+def print_snapshot_status(options: argparse.Namespace) -> int:
+    from orchestrator.store.backup import describe_snapshot
 
-    state = describe(options.file)
+    state = describe_snapshot(options.file)
     print(f"{options.file}: revision {state.revision}, {state.keys:,} keys, {state.bytes:,} bytes, whole")
     return 0

@@ -8,16 +8,16 @@ from orchestrator.cli.store import gateway
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    gateway.arguments(parser)
+    gateway.add_endpoint_argument(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    found = gateway.ask(options, "maintenance/status")
-    everything = {"key": "AA==", "range_end": "AA==", "count_only": True}
-    count = gateway.ask(options, "kv/range", everything).get("count", "0")
-    header = found["header"]
-    print(f"revision {header['revision']} · {int(count):,} keys · {int(found.get('dbSizeInUse', 0)):,} bytes", end="")
-    print(f" · term {found.get('raftTerm')} · log index {found.get('raftIndex')}")
-    for alarm in found.get("errors", []):
+    status = gateway.send_request(options, "maintenance/status")
+    count_request = {"key": "AA==", "range_end": "AA==", "count_only": True}
+    count = gateway.send_request(options, "kv/range", count_request).get("count", "0")
+    header = status["header"]
+    print(f"revision {header['revision']} · {int(count):,} keys · {int(status.get('dbSizeInUse', 0)):,} bytes", end="")
+    print(f" · term {status.get('raftTerm')} · log index {status.get('raftIndex')}")
+    for alarm in status.get("errors", []):
         print(f"alarm: {alarm}. Delete keys, compact the history (it also expires with time), or raise the quota")
-    return 1 if found.get("errors") else 0
+    return 1 if status.get("errors") else 0

@@ -7,43 +7,44 @@ import argparse
 from orchestrator.cli.remote import durations
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
-from orchestrator.cli.remote.session import Session
+from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.terminal import CommandError
 
-PATH = "/podium/v1/advance"
+ADVANCE_PATH = "/podium/v1/advance"
 STEP_SECONDS = 3600.0
 """The most virtual time that one request advances, so that even a busy machine answers it in time."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("span", type=span, help="30s · 90m · 24h · 7d")
-    sessions.arguments(parser)
+    parser.add_argument("span", type=parse_time_span, help="30s · 90m · 24h · 7d")
+    sessions.add_cluster_arguments(parser)
 
 
-def span(text: str) -> float:
-    """An argparse type. ``durations.seconds`` alone reads a negative duration as a week, as kubectl's timeouts do."""
+def parse_time_span(text: str) -> float:
+    """Parse a non-negative duration for argparse. ``parse_duration_argument`` alone reads a negative duration as a
+    week, as kubectl's timeouts do."""
     if text.startswith("-"):
         raise argparse.ArgumentTypeError(f"expected 0 or more, found {text}")
-    return durations.seconds(text)
+    return durations.parse_duration_argument(text)
 
 
 def run(options: argparse.Namespace) -> int:
-    left = options.span
-    found: dict[str, str] = {}
-    with Session.begin(options) as session:
-        while left > 0 or not found:
-            found = _advance(session, min(left, STEP_SECONDS))
-            left -= STEP_SECONDS
-    print(f"it is {found['time']}")
+    remaining = options.span
+    response: dict[str, str] = {}
+    with CommandSession.from_options(options) as session:
+        while remaining > 0 or not response:
+            response = _advance_clock(session, min(remaining, STEP_SECONDS))
+            remaining -= STEP_SECONDS
+    print(f"it is {response['time']}")
     return 0
 
 
-def _advance(session: Session, seconds: float) -> dict[str, str]:
+def _advance_clock(session: CommandSession, seconds: float) -> dict[str, str]:
     try:
-        found: dict[str, str] = session.connection.call("POST", PATH, body={"seconds": seconds})[1]
+        response: dict[str, str] = session.connection.request("POST", ADVANCE_PATH, body={"seconds": seconds})[1]
     except ApiError as error:
         if error.code != 404:
             raise
         text = "this cluster runs in real time; `podium test --virtual -- COMMAND` runs one in virtual time"
         raise CommandError(f"podium advance: {text}") from error
-    return found
+    return response

@@ -9,4 +9,4 @@ from orchestrator.cli.verb.label_or_annotate import arguments as arguments
 
 
 def run(options: argparse.Namespace) -> int:
-    return label_or_annotate.run(options, "annotations", "annotated")
+    return label_or_annotate.update_metadata_map(options, "annotations", "annotated")

@@ -6,9 +6,9 @@ import argparse
 from collections.abc import Iterable
 
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.resource import Resource
-from orchestrator.cli.remote.session import Session
-from orchestrator.cli.show.table import table
+from orchestrator.cli.remote.resource import DiscoveredResource
+from orchestrator.cli.remote.session import CommandSession
+from orchestrator.cli.show.table import format_table
 
 HEADER = ["NAME", "SHORTNAMES", "APIVERSION", "NAMESPACED", "KIND"]
 
@@ -20,38 +20,38 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--categories", default="", metavar="NAME,...")
     parser.add_argument("--no-headers", action="store_true")
     parser.add_argument("-o", "--output", choices=("wide", "name"), default="")
-    sessions.arguments(parser)
+    sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    with Session.begin(options) as session:
-        found = chosen(session.discovery.resources(fresh=True), options)
+    with CommandSession.from_options(options) as session:
+        resources = filter_resources(session.discovery.list_resources(fresh=True), options)
     if options.output == "name":
-        print("\n".join(entry.plural_name for entry in found))
+        print("\n".join(entry.plural_name for entry in resources))
         return 0
-    rows = [row(entry, wide=options.output == "wide") for entry in found]
+    rows = [build_row(entry, wide=options.output == "wide") for entry in resources]
     if not options.no_headers:
         rows.insert(0, [*HEADER, "VERBS", "CATEGORIES"] if options.output == "wide" else HEADER)
-    print("\n".join(table(rows)))
+    print("\n".join(format_table(rows)))
     return 0
 
 
-def chosen(resources: Iterable[Resource], options: argparse.Namespace) -> list[Resource]:
-    wanted = {part for part in options.verbs.split(",") if part}
+def filter_resources(resources: Iterable[DiscoveredResource], options: argparse.Namespace) -> list[DiscoveredResource]:
+    verbs = {part for part in options.verbs.split(",") if part}
     categories = {part for part in options.categories.split(",") if part}
-    found = [
+    matches = [
         entry
         for entry in resources
         if entry.preferred
-        and wanted <= set(entry.verbs)
+        and verbs <= set(entry.verbs)
         and categories <= set(entry.categories)
         and options.api_group in (None, entry.group)
         and options.namespaced in (None, "true" if entry.namespaced else "false")
     ]
-    return sorted(found, key=lambda entry: (entry.group, entry.resource))
+    return sorted(matches, key=lambda entry: (entry.group, entry.resource))
 
 
-def row(entry: Resource, *, wide: bool) -> list[str]:
+def build_row(entry: DiscoveredResource, *, wide: bool) -> list[str]:
     cells = [
         entry.resource,
         ",".join(entry.short_names),

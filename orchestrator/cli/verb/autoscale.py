@@ -7,8 +7,8 @@ from typing import Any
 
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.resource import Resource
-from orchestrator.cli.remote.session import Session
+from orchestrator.cli.remote.resource import DiscoveredResource
+from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.terminal import CommandError
 from orchestrator.cli.verb import create_objects
 
@@ -26,18 +26,20 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         "--cpu", default="", metavar="LOAD", help="the same as 50%%, or as the mean use of a pod: 500m, 2"
     )
     parser.add_argument("--name", default="", help="name of the autoscaler (default: name of the workload)")
-    create_objects.arguments(parser)
-    sessions.arguments(parser)
+    create_objects.add_creation_arguments(parser)
+    sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    with Session.begin(options) as session:
-        resource, name = words.one(session, options.what)
+    with CommandSession.from_options(options) as session:
+        resource, name = words.select_one_object(session, options.what)
         session.get(resource, name)  # raises if the workload does not exist
-        return create_objects.make(session, [autoscaler(resource, name, options)], options, done="autoscaled")
+        return create_objects.create_and_print(
+            session, [build_autoscaler(resource, name, options)], options, verb="autoscaled"
+        )
 
 
-def target(options: argparse.Namespace) -> Object:
+def build_cpu_target(options: argparse.Namespace) -> Object:
     load: str = options.cpu or f"{options.cpu_percent}%"
     if not load.endswith("%"):
         return {"type": "AverageValue", "averageValue": load}
@@ -46,7 +48,7 @@ def target(options: argparse.Namespace) -> Object:
     return {"type": "Utilization", "averageUtilization": int(load[:-1])}
 
 
-def autoscaler(resource: Resource, name: str, options: argparse.Namespace) -> Object:
+def build_autoscaler(resource: DiscoveredResource, name: str, options: argparse.Namespace) -> Object:
     if options.min > options.max:
         raise CommandError(f"--max: expected at least --min, {options.min}, found {options.max}", code=2)
     return {
@@ -57,6 +59,6 @@ def autoscaler(resource: Resource, name: str, options: argparse.Namespace) -> Ob
             "scaleTargetRef": {"apiVersion": resource.api_version, "kind": resource.kind, "name": name},
             "minReplicas": options.min,
             "maxReplicas": options.max,
-            "metrics": [{"type": "Resource", "resource": {"name": "cpu", "target": target(options)}}],
+            "metrics": [{"type": "Resource", "resource": {"name": "cpu", "target": build_cpu_target(options)}}],
         },
     }

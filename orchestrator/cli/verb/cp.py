@@ -13,12 +13,12 @@ from typing import IO, NamedTuple
 
 from orchestrator.cli.remote import pods as of_pods
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.session import Session
+from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.terminal import CommandError
-from orchestrator.cli.verb.exec import stream
+from orchestrator.cli.verb.exec import stream_program_io
 
 
-class Remote(NamedTuple):
+class RemotePath(NamedTuple):
     """A path in a pod."""
 
     namespace: str
@@ -26,22 +26,24 @@ class Remote(NamedTuple):
     path: str
 
 
-class Program(NamedTuple):
+class ContainerExecutor(NamedTuple):
     """Runs commands in one container."""
 
-    session: Session
+    session: CommandSession
     path: str
     container: str
 
     def run(self, command: list[str], source: IO[bytes] | None = None, sink: IO[bytes] | None = None) -> str | None:
         """Run ``command`` in the container. Returns None if it succeeds, else its error message."""
-        query = [*(("command", word) for word in command), ("container", self.container), ("stdout", "true")]
+        query = [*(("command", argument) for argument in command), ("container", self.container), ("stdout", "true")]
         query += [("stderr", "true"), *([("stdin", "true")] if source is not None else [])]
         # Collects stderr, and stdout too if there is no sink: container engines report failures on either.
-        said = BytesIO()
-        code = asyncio.run(stream(self.session, self.path, query, source, sink or said, said))
+        messages = BytesIO()
+        code = asyncio.run(stream_program_io(self.session, self.path, query, source, sink or messages, messages))
         return (
-            None if code == 0 else said.getvalue().decode(errors="replace").strip() or f"{command[0]} ended with {code}"
+            None
+            if code == 0
+            else messages.getvalue().decode(errors="replace").strip() or f"{command[0]} ended with {code}"
         )
 
 
@@ -49,29 +51,29 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("source", help="a file or directory: notes.txt · web-1:/var/log")
     parser.add_argument("target", help="web-1:/tmp/notes.txt · logs · NAMESPACE/POD:PATH")
     parser.add_argument("-c", "--container", default="")
-    sessions.arguments(parser)
+    sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    source, target = remote(options.source), remote(options.target)
+    source, target = parse_remote_path(options.source), parse_remote_path(options.target)
     if (source is None) is (target is None):
         raise CommandError("expected one path of a pod, such as web-1:/tmp, and one of this machine", code=2)
-    with Session.begin(options) as session:
-        there = source or target
-        assert there is not None
-        pods = session.find("pods")
-        pod = session.get(pods, there.pod, there.namespace or None)
-        path = pods.path(pod["metadata"]["namespace"], there.pod, "exec")
-        program = Program(session, path, of_pods.container(pod, options.container))
+    with CommandSession.from_options(options) as session:
+        remote_path = source or target
+        assert remote_path is not None
+        pods = session.find_resource("pods")
+        pod = session.get(pods, remote_path.pod, remote_path.namespace or None)
+        path = pods.build_path(pod["metadata"]["namespace"], remote_path.pod, "exec")
+        executor = ContainerExecutor(session, path, of_pods.select_container(pod, options.container))
         with TemporaryFile() as archive:
             if source is None:
-                upload(program, Path(options.source), there.path, archive)
+                upload_to_container(executor, Path(options.source), remote_path.path, archive)
             else:
-                download(program, there.path, Path(options.target), archive)
+                download_from_container(executor, remote_path.path, Path(options.target), archive)
     return 0
 
 
-def remote(text: str) -> Remote | None:
+def parse_remote_path(text: str) -> RemotePath | None:
     """Parses ``POD:PATH``; None for a local path. A local path with a colon must begin with ``./`` or ``/``."""
     head, colon, path = text.partition(":")
     if not colon or head.startswith((".", "/")):
@@ -79,12 +81,12 @@ def remote(text: str) -> Remote | None:
     namespace, _, pod = head.rpartition("/")
     if not pod or not path:
         raise CommandError(f"expected POD:PATH, found {text!r}", code=2)
-    return Remote(namespace, pod, path)
+    return RemotePath(namespace, pod, path)
 
 
-def upload(program: Program, source: Path, target: str, archive: IO[bytes]) -> None:
+def upload_to_container(executor: ContainerExecutor, source: Path, target: str, archive: IO[bytes]) -> None:
     folder, name = posixpath.split(target.rstrip("/") or "/")
-    if target.endswith("/") or program.run(["test", "-d", target]) is None:
+    if target.endswith("/") or executor.run(["test", "-d", target]) is None:
         folder, name = target, source.resolve().name
     try:
         with tarfile.open(fileobj=archive, mode="w") as packed:
@@ -92,28 +94,32 @@ def upload(program: Program, source: Path, target: str, archive: IO[bytes]) -> N
     except OSError as error:
         raise CommandError(f"cannot read {error.filename or source}: {error.strerror}") from error
     archive.seek(0)
-    if failure := program.run(["tar", "-xmf", "-", "-C", folder or "."], source=archive):
+    if failure := executor.run(["tar", "-xmf", "-", "-C", folder or "."], source=archive):
         raise CommandError(f"cannot write {target}: {failure}")
 
 
-def download(program: Program, source: str, target: Path, archive: IO[bytes]) -> None:
+def download_from_container(executor: ContainerExecutor, source: str, target: Path, archive: IO[bytes]) -> None:
     if not hasattr(tarfile, "data_filter"):
         raise CommandError("podium cp needs Python 3.11.4 or later, which unpacks an archive safely")
     folder, name = posixpath.split(posixpath.normpath(source))
     name = name or "."
-    if failure := program.run(["tar", "-cf", "-", "-C", folder or ".", name], sink=archive):
+    if failure := executor.run(["tar", "-cf", "-", "-C", folder or ".", name], sink=archive):
         raise CommandError(f"cannot read {source}: {failure}")
     archive.seek(0)
-    place = target / name if target.is_dir() else target
+    destination = target / name if target.is_dir() else target
     try:
-        place.parent.mkdir(parents=True, exist_ok=True)
+        destination.parent.mkdir(parents=True, exist_ok=True)
         with tarfile.open(fileobj=archive) as packed:
-            packed.extractall(place.parent, [renamed(one, name, place.name) for one in packed], filter="data")
+            packed.extractall(
+                destination.parent,
+                [rename_tar_member(member, name, destination.name) for member in packed],
+                filter="data",
+            )
     except (OSError, tarfile.TarError) as error:
-        raise CommandError(f"cannot write {place}: {error}") from error
+        raise CommandError(f"cannot write {destination}: {error}") from error
 
 
-def renamed(member: tarfile.TarInfo, before: str, after: str) -> tarfile.TarInfo:
+def rename_tar_member(member: tarfile.TarInfo, before: str, after: str) -> tarfile.TarInfo:
     """The tar entry with the prefix ``before`` replaced by ``after``, in its name and in a hard link's target."""
     linked = after + member.linkname.removeprefix(before) if member.islnk() else member.linkname
     return member.replace(name=after + member.name.removeprefix(before), linkname=linked, deep=False)

@@ -5,22 +5,22 @@ from __future__ import annotations
 import argparse
 
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.session import Session
-from orchestrator.cli.terminal import CommandError, fail
+from orchestrator.cli.remote.session import CommandSession
+from orchestrator.cli.terminal import CommandError, print_error
 from orchestrator.cli.verb import create_access, create_config, create_objects, create_workloads
 
-MAKERS = {**create_workloads.MAKERS, **create_config.MAKERS, **create_access.MAKERS}
+GENERATORS = {**create_workloads.GENERATORS, **create_config.GENERATORS, **create_access.GENERATORS}
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("-f", "--filename", action="append", default=[], metavar="FILE", help="file, folder, URL or -")
     parser.add_argument("-R", "--recursive", action="store_true", help="include subfolders")
-    common(parser)
-    kinds = parser.add_subparsers(dest="what", metavar="KIND", help=" · ".join(MAKERS))
-    for name, (declare, _) in MAKERS.items():
+    add_common_arguments(parser)
+    kinds = parser.add_subparsers(dest="what", metavar="KIND", help=" · ".join(GENERATORS))
+    for name, (declare, _) in GENERATORS.items():
         child = kinds.add_parser(name, allow_abbrev=False, aliases=ALIASES.get(name, ()))
         declare(child)
-        common(child)
+        add_common_arguments(child)
 
 
 ALIASES = {
@@ -34,32 +34,32 @@ ALIASES = {
     "priorityclass": ("pc",),
     "ingress": ("ing",),
 }
-_NAMES = {alias: name for name, aliases in ALIASES.items() for alias in aliases}
+_KIND_BY_ALIAS = {alias: name for name, aliases in ALIASES.items() for alias in aliases}
 
 
-def common(parser: argparse.ArgumentParser) -> None:
-    create_objects.arguments(parser)
-    sessions.arguments(parser)
+def add_common_arguments(parser: argparse.ArgumentParser) -> None:
+    create_objects.add_creation_arguments(parser)
+    sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
     if options.filename:
-        return from_manifests(options)
+        return create_from_manifests(options)
     if options.what is None:
-        raise CommandError(f"create what? -f FILE, or one of {', '.join(MAKERS)}", code=2)
-    _, make = MAKERS[_NAMES.get(options.what, options.what)]
-    with Session.begin(options) as session:
-        return create_objects.make(session, [make(options)], options)
+        raise CommandError(f"create what? -f FILE, or one of {', '.join(GENERATORS)}", code=2)
+    _, generate = GENERATORS[_KIND_BY_ALIAS.get(options.what, options.what)]
+    with CommandSession.from_options(options) as session:
+        return create_objects.create_and_print(session, [generate(options)], options)
 
 
-def from_manifests(options: argparse.Namespace) -> int:
+def create_from_manifests(options: argparse.Namespace) -> int:
     from orchestrator.cli.remote import manifests
 
     code = 0
-    with Session.begin(options) as session:
-        for manifest in manifests.read(options.filename, recursive=options.recursive):
+    with CommandSession.from_options(options) as session:
+        for manifest in manifests.read_manifests(options.filename, recursive=options.recursive):
             try:
-                create_objects.make(session, [manifest.object], options)
+                create_objects.create_and_print(session, [manifest.object], options)
             except CommandError as error:
-                code = fail(f"{manifest.source}: {error}")
+                code = print_error(f"{manifest.source}: {error}")
     return code

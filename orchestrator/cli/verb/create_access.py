@@ -8,29 +8,29 @@ from typing import Any
 
 from orchestrator.cli.terminal import CommandError
 from orchestrator.cli.verb import pairs
-from orchestrator.cli.verb.create_workloads import Maker
+from orchestrator.cli.verb.create_workloads import ObjectGenerator
 
 Object = dict[str, Any]
 RBAC = "rbac.authorization.k8s.io"
 
 
-def account_arguments(parser: argparse.ArgumentParser) -> None:
+def add_service_account_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("name")
 
 
-def account(options: argparse.Namespace) -> Object:
+def build_service_account(options: argparse.Namespace) -> Object:
     return {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": options.name}}
 
 
-def role_arguments(parser: argparse.ArgumentParser) -> None:
+def add_role_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("name")
     parser.add_argument("--verb", action="append", default=[], metavar="VERB,...")
     parser.add_argument("--resource", action="append", default=[], metavar="PLURAL[.GROUP][/SUB],...")
     parser.add_argument("--resource-name", action="append", default=[], metavar="NAME")
 
 
-def cluster_role_arguments(parser: argparse.ArgumentParser) -> None:
-    role_arguments(parser)
+def add_cluster_role_arguments(parser: argparse.ArgumentParser) -> None:
+    add_role_arguments(parser)
     parser.add_argument("--non-resource-url", action="append", default=[], metavar="PATH,...", help="such as /metrics")
     parser.add_argument(
         "--aggregation-rule",
@@ -40,38 +40,45 @@ def cluster_role_arguments(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def rules(options: argparse.Namespace, paths: Sequence[str] = ()) -> list[Object]:
+def build_rules(options: argparse.Namespace, paths: Sequence[str] = ()) -> list[Object]:
     """The rules of a role, one per API group, and one for ``paths`` of the server."""
     if not options.verb or not (options.resource or paths):
         raise CommandError("give --verb and --resource", code=2)
     groups: dict[str, list[str]] = {}
-    for word in split(options.resource):
-        name, slash, sub = word.partition("/")
+    for entry in split_commas(options.resource):
+        name, slash, sub = entry.partition("/")
         plural, _, group = name.partition(".")
         groups.setdefault(group, []).append(plural + slash + sub)
     names = {"resourceNames": list(options.resource_name)} if options.resource_name else {}
-    verbs = split(options.verb)
-    made = [{"apiGroups": [group], "resources": found, "verbs": verbs, **names} for group, found in groups.items()]
-    return [*made, *([{"nonResourceURLs": split(paths), "verbs": verbs}] if paths else [])]
+    verbs = split_commas(options.verb)
+    resource_rules = [
+        {"apiGroups": [group], "resources": resources, "verbs": verbs, **names} for group, resources in groups.items()
+    ]
+    return [*resource_rules, *([{"nonResourceURLs": split_commas(paths), "verbs": verbs}] if paths else [])]
 
 
-def split(words: Sequence[str]) -> list[str]:
-    return [part for word in words for part in word.split(",") if part]
+def split_commas(values: Sequence[str]) -> list[str]:
+    return [part for value in values for part in value.split(",") if part]
 
 
-def role(options: argparse.Namespace) -> Object:
-    return {"apiVersion": f"{RBAC}/v1", "kind": "Role", "metadata": {"name": options.name}, "rules": rules(options)}
+def build_role(options: argparse.Namespace) -> Object:
+    return {
+        "apiVersion": f"{RBAC}/v1",
+        "kind": "Role",
+        "metadata": {"name": options.name},
+        "rules": build_rules(options),
+    }
 
 
-def cluster_role(options: argparse.Namespace) -> Object:
-    made: Object = {"apiVersion": f"{RBAC}/v1", "kind": "ClusterRole", "metadata": {"name": options.name}}
+def build_cluster_role(options: argparse.Namespace) -> Object:
+    manifest: Object = {"apiVersion": f"{RBAC}/v1", "kind": "ClusterRole", "metadata": {"name": options.name}}
     if options.aggregation_rule:
-        selector = {"matchLabels": pairs.parse(options.aggregation_rule.split(","))}
-        return {**made, "aggregationRule": {"clusterRoleSelectors": [selector]}}
-    return {**made, "rules": rules(options, options.non_resource_url)}
+        selector = {"matchLabels": pairs.parse_pairs(options.aggregation_rule.split(","))}
+        return {**manifest, "aggregationRule": {"clusterRoleSelectors": [selector]}}
+    return {**manifest, "rules": build_rules(options, options.non_resource_url)}
 
 
-def binding_arguments(parser: argparse.ArgumentParser) -> None:
+def add_binding_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("name")
     parser.add_argument("--role", default="")
     parser.add_argument("--clusterrole", default="")
@@ -80,7 +87,7 @@ def binding_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--serviceaccount", action="append", default=[], metavar="NAMESPACE:NAME")
 
 
-def binding(options: argparse.Namespace) -> Object:
+def build_role_binding(options: argparse.Namespace) -> Object:
     if bool(options.role) == bool(options.clusterrole):
         raise CommandError("give --role or --clusterrole", code=2)
     reference = {
@@ -93,31 +100,31 @@ def binding(options: argparse.Namespace) -> Object:
         "kind": "RoleBinding",
         "metadata": {"name": options.name},
         "roleRef": reference,
-        "subjects": subjects(options),
+        "subjects": build_subjects(options),
     }
 
 
-def cluster_binding(options: argparse.Namespace) -> Object:
+def build_cluster_role_binding(options: argparse.Namespace) -> Object:
     if options.role:
         raise CommandError("a ClusterRoleBinding takes --clusterrole", code=2)
-    return {**binding(options), "kind": "ClusterRoleBinding"}
+    return {**build_role_binding(options), "kind": "ClusterRoleBinding"}
 
 
-def subjects(options: argparse.Namespace) -> list[Object]:
-    found: list[Object] = [{"apiGroup": RBAC, "kind": "User", "name": name} for name in options.user]
-    found += [{"apiGroup": RBAC, "kind": "Group", "name": name} for name in options.group]
-    for word in options.serviceaccount:
-        namespace, colon, name = word.partition(":")
+def build_subjects(options: argparse.Namespace) -> list[Object]:
+    entries: list[Object] = [{"apiGroup": RBAC, "kind": "User", "name": name} for name in options.user]
+    entries += [{"apiGroup": RBAC, "kind": "Group", "name": name} for name in options.group]
+    for reference in options.serviceaccount:
+        namespace, colon, name = reference.partition(":")
         if not colon or not name:
-            raise CommandError(f"--serviceaccount: expected NAMESPACE:NAME, found {word!r}", code=2)
-        found.append({"kind": "ServiceAccount", "name": name, "namespace": namespace})
-    return found
+            raise CommandError(f"--serviceaccount: expected NAMESPACE:NAME, found {reference!r}", code=2)
+        entries.append({"kind": "ServiceAccount", "name": name, "namespace": namespace})
+    return entries
 
 
-MAKERS: dict[str, Maker] = {
-    "serviceaccount": (account_arguments, account),
-    "role": (role_arguments, role),
-    "clusterrole": (cluster_role_arguments, cluster_role),
-    "rolebinding": (binding_arguments, binding),
-    "clusterrolebinding": (binding_arguments, cluster_binding),
+GENERATORS: dict[str, ObjectGenerator] = {
+    "serviceaccount": (add_service_account_arguments, build_service_account),
+    "role": (add_role_arguments, build_role),
+    "clusterrole": (add_cluster_role_arguments, build_cluster_role),
+    "rolebinding": (add_binding_arguments, build_role_binding),
+    "clusterrolebinding": (add_binding_arguments, build_cluster_role_binding),
 }

@@ -12,21 +12,21 @@ from typing import Any
 
 from orchestrator.cli.terminal import CommandError
 from orchestrator.cli.verb import pairs
-from orchestrator.cli.verb.create_workloads import Maker
+from orchestrator.cli.verb.create_workloads import ObjectGenerator
 
 Object = dict[str, Any]
-PREEMPTION = ("PreemptLowerPriority", "Never")
+PREEMPTION_POLICIES = ("PreemptLowerPriority", "Never")
 
 
-def namespace_arguments(parser: argparse.ArgumentParser) -> None:
+def add_namespace_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("name")
 
 
-def namespace(options: argparse.Namespace) -> Object:
+def build_namespace(options: argparse.Namespace) -> Object:
     return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": options.name}}
 
 
-def data_arguments(parser: argparse.ArgumentParser) -> None:
+def add_data_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--from-literal", action="append", default=[], metavar="KEY=VALUE")
     parser.add_argument(
         "--from-file", action="append", default=[], metavar="[KEY=]PATH", help="a file, or all files of a folder"
@@ -36,32 +36,32 @@ def data_arguments(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def configmap_arguments(parser: argparse.ArgumentParser) -> None:
+def add_configmap_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("name")
-    data_arguments(parser)
+    add_data_arguments(parser)
 
 
-def data(options: argparse.Namespace) -> dict[str, bytes]:
+def collect_data(options: argparse.Namespace) -> dict[str, bytes]:
     """The keys and values from the options. Raises ``CommandError`` for a duplicate key or an unreadable file."""
-    found: dict[str, bytes] = {}
-    for word in options.from_file:
-        key, equals, place = word.partition("=")
-        path = Path(place if equals else key)
-        for name, content in files(path, key if equals else ""):
-            add(found, name, content)
-    for place in options.from_env_file:
-        for key, value in variables(Path(place)):
-            add(found, key, value.encode())
-    for word in options.from_literal:
-        for key, value in pairs.parse([word]).items():
-            add(found, key, value.encode())
-    return found
+    values: dict[str, bytes] = {}
+    for argument in options.from_file:
+        key, equals, file_name = argument.partition("=")
+        path = Path(file_name if equals else key)
+        for name, content in read_data_files(path, key if equals else ""):
+            add_unique_key(values, name, content)
+    for file_name in options.from_env_file:
+        for key, value in read_env_file(Path(file_name)):
+            add_unique_key(values, key, value.encode())
+    for argument in options.from_literal:
+        for key, value in pairs.parse_pairs([argument]).items():
+            add_unique_key(values, key, value.encode())
+    return values
 
 
-def variables(path: Path) -> Iterator[tuple[str, str]]:
+def read_env_file(path: Path) -> Iterator[tuple[str, str]]:
     """Reads an environment file as kubectl does: a name without ``=`` gets its value from this process."""
     try:
-        text = contents(path).decode("utf-8-sig")
+        text = read_file(path).decode("utf-8-sig")
     except UnicodeDecodeError as error:
         raise CommandError(
             f"{path} is not UTF-8 text: byte {error.start + 1} is {error.object[error.start]:#x}"
@@ -72,41 +72,41 @@ def variables(path: Path) -> Iterator[tuple[str, str]]:
             yield key, value if equals else os.environ.get(key, "")
 
 
-def add(found: dict[str, bytes], key: str, value: bytes) -> None:
-    if key in found:
+def add_unique_key(values: dict[str, bytes], key: str, value: bytes) -> None:
+    if key in values:
         raise CommandError(f"the key {key!r} is given twice", code=2)
-    found[key] = value
+    values[key] = value
 
 
-def files(path: Path, key: str) -> list[tuple[str, bytes]]:
+def read_data_files(path: Path, key: str) -> list[tuple[str, bytes]]:
     if path.is_dir():
         if key:
             raise CommandError(f"{path} is a folder, whose file names become the keys; omit the key {key!r}", code=2)
-        return [(file.name, contents(file)) for file in sorted(path.iterdir()) if file.is_file()]
-    return [(key or path.name, contents(path))]
+        return [(file.name, read_file(file)) for file in sorted(path.iterdir()) if file.is_file()]
+    return [(key or path.name, read_file(path))]
 
 
-def contents(path: Path) -> bytes:
+def read_file(path: Path) -> bytes:
     try:
         return path.read_bytes()
     except OSError as error:
         raise CommandError(f"cannot read {path}: {error.strerror}") from error
 
 
-def configmap(options: argparse.Namespace) -> Object:
-    made: Object = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": options.name}}
-    for key, value in data(options).items():
+def build_configmap(options: argparse.Namespace) -> Object:
+    manifest: Object = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": options.name}}
+    for key, value in collect_data(options).items():
         try:
-            made.setdefault("data", {})[key] = value.decode()
+            manifest.setdefault("data", {})[key] = value.decode()
         except UnicodeDecodeError:
-            made.setdefault("binaryData", {})[key] = b64encode(value).decode()
-    return made
+            manifest.setdefault("binaryData", {})[key] = b64encode(value).decode()
+    return manifest
 
 
-def secret_arguments(parser: argparse.ArgumentParser) -> None:
+def add_secret_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("type_word", metavar="TYPE", choices=("generic", "tls", "docker-registry"))
     parser.add_argument("name")
-    data_arguments(parser)
+    add_data_arguments(parser)
     parser.add_argument("--type", default="", help="generic: type of the Secret (default Opaque)")
     parser.add_argument("--cert", type=Path, help="tls: file of the certificate")
     parser.add_argument("--key", type=Path, help="tls: file of the private key")
@@ -116,20 +116,20 @@ def secret_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--docker-email", default="")
 
 
-def secret(options: argparse.Namespace) -> Object:
-    kind, values = secret_values(options)
+def build_secret(options: argparse.Namespace) -> Object:
+    kind, values = collect_secret_values(options)
     encoded = {key: b64encode(value).decode() for key, value in values.items()}
-    made = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": options.name}, "type": kind}
-    return {**made, **({"data": encoded} if encoded else {})}
+    manifest = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": options.name}, "type": kind}
+    return {**manifest, **({"data": encoded} if encoded else {})}
 
 
-def secret_values(options: argparse.Namespace) -> tuple[str, dict[str, bytes]]:
+def collect_secret_values(options: argparse.Namespace) -> tuple[str, dict[str, bytes]]:
     if options.type_word == "generic":
-        return options.type or "Opaque", data(options)
+        return options.type or "Opaque", collect_data(options)
     if options.type_word == "tls":
         if options.cert is None or options.key is None:
             raise CommandError("create secret tls needs --cert and --key", code=2)
-        return "kubernetes.io/tls", {"tls.crt": contents(options.cert), "tls.key": contents(options.key)}
+        return "kubernetes.io/tls", {"tls.crt": read_file(options.cert), "tls.key": read_file(options.key)}
     user, password = options.docker_username, options.docker_password
     entry = {"username": user, "password": password, "auth": b64encode(f"{user}:{password}".encode()).decode()}
     if options.docker_email:
@@ -138,26 +138,26 @@ def secret_values(options: argparse.Namespace) -> tuple[str, dict[str, bytes]]:
     return "kubernetes.io/dockerconfigjson", {".dockerconfigjson": document.encode()}
 
 
-def quota_arguments(parser: argparse.ArgumentParser) -> None:
+def add_quota_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("name")
     parser.add_argument("--hard", default="", metavar="KEY=AMOUNT,...", help="cpu=1,memory=1Gi,pods=10")
     parser.add_argument("--scopes", default="", metavar="SCOPE,...", help="count only these pods, such as BestEffort")
 
 
-def quota(options: argparse.Namespace) -> Object:
-    hard = pairs.parse(options.hard.split(",")) if options.hard else {}
+def build_quota(options: argparse.Namespace) -> Object:
+    hard = pairs.parse_pairs(options.hard.split(",")) if options.hard else {}
     spec: Object = {"hard": hard, **({"scopes": options.scopes.split(",")} if options.scopes else {})}
     return {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": options.name}, "spec": spec}
 
 
-def budget_arguments(parser: argparse.ArgumentParser) -> None:
+def add_disruption_budget_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("name")
     parser.add_argument("--selector", required=True, metavar="KEY=VALUE,...")
     parser.add_argument("--min-available", default="")
     parser.add_argument("--max-unavailable", default="")
 
 
-def budget(options: argparse.Namespace) -> Object:
+def build_disruption_budget(options: argparse.Namespace) -> Object:
     if bool(options.min_available) == bool(options.max_unavailable):
         raise CommandError("give --min-available or --max-unavailable", code=2)
     field, text = (
@@ -166,31 +166,35 @@ def budget(options: argparse.Namespace) -> Object:
         else ("maxUnavailable", options.max_unavailable)
     )
     spec = {
-        "selector": {"matchLabels": pairs.parse(options.selector.split(","))},
+        "selector": {"matchLabels": pairs.parse_pairs(options.selector.split(","))},
         field: int(text) if text.isdigit() else text,
     }
     return {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": options.name}, "spec": spec}
 
 
-def priority_arguments(parser: argparse.ArgumentParser) -> None:
+def add_priority_class_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("name")
     parser.add_argument("--value", type=int, required=True)
     parser.add_argument("--global-default", action="store_true")
     parser.add_argument("--description", default="")
-    parser.add_argument("--preemption-policy", choices=PREEMPTION, default=PREEMPTION[0])
+    parser.add_argument("--preemption-policy", choices=PREEMPTION_POLICIES, default=PREEMPTION_POLICIES[0])
 
 
-def priority(options: argparse.Namespace) -> Object:
-    made: Object = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": options.name}}
-    made |= {"value": options.value, "globalDefault": options.global_default, "description": options.description}
-    return {**made, "preemptionPolicy": options.preemption_policy}
+def build_priority_class(options: argparse.Namespace) -> Object:
+    manifest: Object = {
+        "apiVersion": "scheduling.k8s.io/v1",
+        "kind": "PriorityClass",
+        "metadata": {"name": options.name},
+    }
+    manifest |= {"value": options.value, "globalDefault": options.global_default, "description": options.description}
+    return {**manifest, "preemptionPolicy": options.preemption_policy}
 
 
-MAKERS: dict[str, Maker] = {
-    "namespace": (namespace_arguments, namespace),
-    "configmap": (configmap_arguments, configmap),
-    "secret": (secret_arguments, secret),
-    "quota": (quota_arguments, quota),
-    "poddisruptionbudget": (budget_arguments, budget),
-    "priorityclass": (priority_arguments, priority),
+GENERATORS: dict[str, ObjectGenerator] = {
+    "namespace": (add_namespace_arguments, build_namespace),
+    "configmap": (add_configmap_arguments, build_configmap),
+    "secret": (add_secret_arguments, build_secret),
+    "quota": (add_quota_arguments, build_quota),
+    "poddisruptionbudget": (add_disruption_budget_arguments, build_disruption_budget),
+    "priorityclass": (add_priority_class_arguments, build_priority_class),
 }

@@ -1,4 +1,5 @@
-"""``podium create`` for workloads, Services and Ingresses. A ``Maker`` declares the arguments and builds the object."""
+"""``podium create`` for workloads, Services and Ingresses. An ``ObjectGenerator`` declares the arguments and builds the
+object."""
 
 from __future__ import annotations
 
@@ -10,10 +11,10 @@ from orchestrator.cli.terminal import CommandError
 from orchestrator.cli.verb import pairs
 
 Object = dict[str, Any]
-Maker = tuple[Callable[[argparse.ArgumentParser], None], Callable[[argparse.Namespace], Object]]
+ObjectGenerator = tuple[Callable[[argparse.ArgumentParser], None], Callable[[argparse.Namespace], Object]]
 
 
-def deployment_arguments(parser: argparse.ArgumentParser) -> None:
+def add_deployment_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("name")
     parser.add_argument(
         "--image", action="append", required=True, help="image of a container; repeat the option for several containers"
@@ -22,9 +23,9 @@ def deployment_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--port", type=int, default=0)
 
 
-def deployment(options: argparse.Namespace) -> Object:
+def build_deployment(options: argparse.Namespace) -> Object:
     labels = {"app": options.name}
-    containers = [container(image, options.after) for image in options.image]
+    containers = [build_container(image, options.after) for image in options.image]
     if options.port:
         containers[0]["ports"] = [{"containerPort": options.port}]
     return {
@@ -39,13 +40,13 @@ def deployment(options: argparse.Namespace) -> Object:
     }
 
 
-def container(image: str, command: list[str]) -> Object:
+def build_container(image: str, command: list[str]) -> Object:
     """A container named after its image: ``web`` for ``registry/team/web:1``."""
     name = image.rsplit("/", 1)[-1].split("@")[0].split(":")[0].replace("_", "-").replace(".", "-").lower()
     return {"name": name, "image": image, **({"command": list(command)} if command else {})}
 
 
-def service_arguments(parser: argparse.ArgumentParser) -> None:
+def add_service_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("type", choices=("clusterip", "nodeport", "loadbalancer", "externalname"))
     parser.add_argument("name")
     parser.add_argument("--tcp", action="append", default=[], metavar="PORT[:TARGET]")
@@ -62,10 +63,10 @@ SERVICE_TYPES = {
 }
 
 
-def service(options: argparse.Namespace) -> Object:
+def build_service(options: argparse.Namespace) -> Object:
     labels = {"app": options.name}
     spec: Object = {"type": SERVICE_TYPES[options.type], "selector": labels}
-    if ports := [service_port(text) for text in options.tcp]:
+    if ports := [parse_service_port(text) for text in options.tcp]:
         spec["ports"] = ports
     if options.node_port and ports:
         ports[0]["nodePort"] = options.node_port
@@ -80,7 +81,7 @@ def service(options: argparse.Namespace) -> Object:
     return {"apiVersion": "v1", "kind": "Service", "metadata": {"name": options.name, "labels": labels}, "spec": spec}
 
 
-def service_port(text: str) -> Object:
+def parse_service_port(text: str) -> Object:
     port, _, target = text.partition(":")
     if not port.isdigit():
         raise CommandError(f"--tcp: expected PORT or PORT:TARGET, found {text!r}", code=2)
@@ -93,39 +94,39 @@ def service_port(text: str) -> Object:
     }
 
 
-def job_arguments(parser: argparse.ArgumentParser) -> None:
+def add_job_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("name")
     parser.add_argument("--image", required=True)
 
 
-def job(options: argparse.Namespace) -> Object:
+def build_job(options: argparse.Namespace) -> Object:
     metadata = {"name": options.name}
     return {
         "apiVersion": "batch/v1",
         "kind": "Job",
         "metadata": metadata,
-        "spec": {"template": job_template(options, "Never")},
+        "spec": {"template": build_job_pod_template(options, "Never")},
     }
 
 
-def job_template(options: argparse.Namespace, restart: str) -> Object:
-    entry = {**container(options.image, options.after), "name": options.name}
+def build_job_pod_template(options: argparse.Namespace, restart: str) -> Object:
+    entry = {**build_container(options.image, options.after), "name": options.name}
     return {"spec": {"containers": [entry], "restartPolicy": restart}}
 
 
-def cronjob_arguments(parser: argparse.ArgumentParser) -> None:
-    job_arguments(parser)
+def add_cronjob_arguments(parser: argparse.ArgumentParser) -> None:
+    add_job_arguments(parser)
     parser.add_argument("--schedule", required=True, help='"*/5 * * * *"')
     parser.add_argument("--restart", choices=("OnFailure", "Never"), default="OnFailure")
 
 
-def cronjob(options: argparse.Namespace) -> Object:
-    template = {"spec": {"template": job_template(options, options.restart)}}
+def build_cronjob(options: argparse.Namespace) -> Object:
+    template = {"spec": {"template": build_job_pod_template(options, options.restart)}}
     spec = {"schedule": options.schedule, "jobTemplate": template}
     return {"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": options.name}, "spec": spec}
 
 
-def ingress_arguments(parser: argparse.ArgumentParser) -> None:
+def add_ingress_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("name")
     parser.add_argument(
         "--rule",
@@ -139,58 +140,58 @@ def ingress_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--class", dest="ingress_class", default="")
 
 
-def ingress(options: argparse.Namespace) -> Object:
+def build_ingress(options: argparse.Namespace) -> Object:
     if not options.rule and not options.default_backend:
         raise CommandError("give --rule or --default-backend", code=2)
     spec: Object = {}
     if options.ingress_class:
         spec["ingressClassName"] = options.ingress_class
     if options.default_backend:
-        spec["defaultBackend"] = backend(options.default_backend, "--default-backend")
-    if secured := [entry for text in options.rule if (entry := ingress_tls(text))]:
-        spec["tls"] = secured
+        spec["defaultBackend"] = parse_backend(options.default_backend, "--default-backend")
+    if tls_entries := [entry for text in options.rule if (entry := parse_ingress_tls(text))]:
+        spec["tls"] = tls_entries
     if options.rule:
-        spec["rules"] = [ingress_rule(text) for text in options.rule]
+        spec["rules"] = [parse_ingress_rule(text) for text in options.rule]
     metadata: Object = {"name": options.name}
     if options.annotation:
-        metadata["annotations"] = pairs.parse(options.annotation)
+        metadata["annotations"] = pairs.parse_pairs(options.annotation)
     return {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec}
 
 
-def ingress_rule(text: str) -> Object:
-    left, _, right = text.partition(",")[0].partition("=")
-    host, _, path = left.partition("/")
+def parse_ingress_rule(text: str) -> Object:
+    host_and_path, _, backend_text = text.partition(",")[0].partition("=")
+    host, _, path = host_and_path.partition("/")
     entry = {
         "path": "/" + path.removesuffix("*"),
         "pathType": "Prefix" if path.endswith("*") else "Exact",
-        "backend": backend(right, "--rule"),
+        "backend": parse_backend(backend_text, "--rule"),
     }
     return {**({"host": host} if host else {}), "http": {"paths": [entry]}}
 
 
-def ingress_tls(text: str) -> Object:
+def parse_ingress_tls(text: str) -> Object:
     """The ``spec.tls`` entry for an Ingress rule with the option ``,tls``; {} without that option."""
     rule, comma, option = text.partition(",")
-    word, equals, secret = option.partition("=")
+    keyword, equals, secret = option.partition("=")
     if not comma:
         return {}
-    if word != "tls" or (equals and not secret):
+    if keyword != "tls" or (equals and not secret):
         raise CommandError(f"--rule: expected tls or tls=SECRET after the comma, found {option!r}", code=2)
     host = rule.partition("=")[0].partition("/")[0]
     return {**({"hosts": [host]} if host else {}), **({"secretName": secret} if secret else {})}
 
 
-def backend(text: str, option: str) -> Object:
+def parse_backend(text: str, option: str) -> Object:
     name, _, port = text.partition(":")
     if not name or not port:
         raise CommandError(f"{option}: expected SERVICE:PORT, found {text!r}", code=2)
     return {"service": {"name": name, "port": {"number": int(port)} if port.isdigit() else {"name": port}}}
 
 
-MAKERS: dict[str, Maker] = {
-    "deployment": (deployment_arguments, deployment),
-    "service": (service_arguments, service),
-    "job": (job_arguments, job),
-    "cronjob": (cronjob_arguments, cronjob),
-    "ingress": (ingress_arguments, ingress),
+GENERATORS: dict[str, ObjectGenerator] = {
+    "deployment": (add_deployment_arguments, build_deployment),
+    "service": (add_service_arguments, build_service),
+    "job": (add_job_arguments, build_job),
+    "cronjob": (add_cronjob_arguments, build_cronjob),
+    "ingress": (add_ingress_arguments, build_ingress),
 }

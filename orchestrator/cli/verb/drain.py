@@ -9,17 +9,17 @@ from typing import Any
 
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
-from orchestrator.cli.remote.durations import seconds
-from orchestrator.cli.remote.session import Session
-from orchestrator.cli.remote.watching import follow, until
-from orchestrator.cli.show.progress import progress
+from orchestrator.cli.remote.durations import parse_duration_argument
+from orchestrator.cli.remote.session import CommandSession
+from orchestrator.cli.remote.watching import find_first_result, watch_object
+from orchestrator.cli.show.progress import show_progress
 from orchestrator.cli.terminal import CommandError
-from orchestrator.cli.verb.cordon import mark, names
+from orchestrator.cli.verb.cordon import select_node_names, set_unschedulable
 
 Object = dict[str, Any]
 RETRY_SECONDS = 5.0
 """The delay before retrying an eviction that a PodDisruptionBudget refused; kubectl's value."""
-FOREVER = 7 * 86400.0
+NO_TIMEOUT_SECONDS = 7 * 86400.0
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -38,46 +38,50 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--disable-eviction", action="store_true", help="delete pods and ignore PodDisruptionBudgets")
     parser.add_argument("--grace-period", type=int, default=-1, metavar="SECONDS")
     parser.add_argument(
-        "--timeout", type=seconds, default=0.0, metavar="DURATION", help="give up after this time (default: no limit)"
+        "--timeout",
+        type=parse_duration_argument,
+        default=0.0,
+        metavar="DURATION",
+        help="give up after this time (default: no limit)",
     )
-    sessions.arguments(parser)
+    sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    with Session.begin(options) as session:
-        pods = session.find("pods")
-        for name in names(session, options):
-            mark(session, name, unschedulable=True)
-            found = session.list(pods, "", labels=options.pod_selector, fields=f"spec.nodeName={name}")
-            moved = plan(name, found, options)
-            deadline = time.monotonic() + (options.timeout or FOREVER)
-            for pod in moved:
-                evict(session, pod, options, deadline)
-            for pod in moved:
-                wait_gone(session, pod, deadline)
+    with CommandSession.from_options(options) as session:
+        pods = session.find_resource("pods")
+        for name in select_node_names(session, options):
+            set_unschedulable(session, name, unschedulable=True)
+            node_pods = session.list(pods, "", labels=options.pod_selector, fields=f"spec.nodeName={name}")
+            evictable = select_pods_to_evict(name, node_pods, options)
+            deadline = time.monotonic() + (options.timeout or NO_TIMEOUT_SECONDS)
+            for pod in evictable:
+                evict_pod(session, pod, options, deadline)
+            for pod in evictable:
+                wait_for_pod_deletion(session, pod, deadline)
             print(f"node/{name} drained")
     return 0
 
 
-def plan(node: str, pods: Sequence[Object], options: argparse.Namespace) -> list[Object]:
+def select_pods_to_evict(node: str, pods: Sequence[Object], options: argparse.Namespace) -> list[Object]:
     """The pods to evict. Raises ``CommandError`` if some need a flag, and names pods and flags."""
-    moved: list[Object] = []
-    refused: dict[str, list[str]] = {}
+    evictable: list[Object] = []
+    blocked_by_reason: dict[str, list[str]] = {}
     for pod in pods:
-        reason = obstacle(pod, options)
+        reason = find_eviction_blocker(pod, options)
         if reason == "leave":
             continue
         if reason:
-            refused.setdefault(reason, []).append(pod["metadata"]["name"])
+            blocked_by_reason.setdefault(reason, []).append(pod["metadata"]["name"])
         else:
-            moved.append(pod)
-    if refused:
-        why = "; ".join(f"{', '.join(held)} ({reason})" for reason, held in refused.items())
-        raise CommandError(f"node/{node} is cordoned but not drained: {why}")
-    return moved
+            evictable.append(pod)
+    if blocked_by_reason:
+        details = "; ".join(f"{', '.join(pod_names)} ({reason})" for reason, pod_names in blocked_by_reason.items())
+        raise CommandError(f"node/{node} is cordoned but not drained: {details}")
+    return evictable
 
 
-def obstacle(pod: Object, options: argparse.Namespace) -> str:
+def find_eviction_blocker(pod: Object, options: argparse.Namespace) -> str:
     """Decides about a pod: "" to evict it, "leave" to skip it, else why it blocks the drain and the overriding flag."""
     metadata = pod["metadata"]
     owner = next((owner for owner in metadata.get("ownerReferences") or () if owner.get("controller")), None)
@@ -94,11 +98,11 @@ def obstacle(pod: Object, options: argparse.Namespace) -> str:
     return ""
 
 
-def evict(session: Session, pod: Object, options: argparse.Namespace, deadline: float) -> None:
+def evict_pod(session: CommandSession, pod: Object, options: argparse.Namespace, deadline: float) -> None:
     """Evict a pod; retry until ``deadline`` while a PodDisruptionBudget refuses."""
     metadata = pod["metadata"]
     namespace, name = metadata["namespace"], metadata["name"]
-    path = session.find("pods").path(namespace, name)
+    path = session.find_resource("pods").build_path(namespace, name)
     grace = {"gracePeriodSeconds": options.grace_period} if options.grace_period >= 0 else {}
     eviction = {
         "apiVersion": "policy/v1",
@@ -107,15 +111,15 @@ def evict(session: Session, pod: Object, options: argparse.Namespace, deadline: 
         "deleteOptions": grace,
     }
     print(f"evicting pod {namespace}/{name}", flush=True)
-    with progress(f"evicting pod {namespace}/{name}") as shown:
+    with show_progress(f"evicting pod {namespace}/{name}") as spinner:
         while True:
             try:
                 if options.disable_eviction:
-                    session.connection.call(
+                    session.connection.request(
                         "DELETE", path, None, {"apiVersion": "v1", "kind": "DeleteOptions", **grace}
                     )
                 else:
-                    session.connection.call("POST", f"{path}/eviction", None, eviction)
+                    session.connection.request("POST", f"{path}/eviction", None, eviction)
             except ApiError as error:
                 if error.code == 404:
                     return
@@ -123,17 +127,21 @@ def evict(session: Session, pod: Object, options: argparse.Namespace, deadline: 
                     raise
                 if time.monotonic() + RETRY_SECONDS > deadline:
                     raise CommandError(f"pod {namespace}/{name} was not evicted in time: {error}") from error
-                shown.say(f"pod {namespace}/{name}: {error}; retrying in {RETRY_SECONDS:.0f} s")
+                spinner.set_text(f"pod {namespace}/{name}: {error}; retrying in {RETRY_SECONDS:.0f} s")
                 time.sleep(RETRY_SECONDS)
                 continue
             return
 
 
-def wait_gone(session: Session, pod: Object, deadline: float) -> None:
+def wait_for_pod_deletion(session: CommandSession, pod: Object, deadline: float) -> None:
     metadata = pod["metadata"]
     name = f"{metadata['namespace']}/{metadata['name']}"
-    states = follow(session, session.find("pods"), metadata["namespace"], metadata["name"], deadline - time.monotonic())
-    with progress(f"waiting until pod {name} is gone"):
-        gone = until(states, lambda obj: True if obj is None or obj["metadata"]["uid"] != metadata["uid"] else None)
-    if not gone:
+    states = watch_object(
+        session, session.find_resource("pods"), metadata["namespace"], metadata["name"], deadline - time.monotonic()
+    )
+    with show_progress(f"waiting until pod {name} is gone"):
+        deleted = find_first_result(
+            states, lambda obj: True if obj is None or obj["metadata"]["uid"] != metadata["uid"] else None
+        )
+    if not deleted:
         raise CommandError(f"pod {name} was evicted but still exists after the timeout")

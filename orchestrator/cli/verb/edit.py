@@ -12,7 +12,7 @@ from pathlib import Path
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import manifests
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.session import MANAGER, Session
+from orchestrator.cli.remote.session import FIELD_MANAGER, CommandSession
 from orchestrator.cli.show import output
 from orchestrator.cli.terminal import CommandError
 
@@ -20,23 +20,23 @@ from orchestrator.cli.terminal import CommandError
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("what", nargs="+", help="deploy/web or deploy web")
     parser.add_argument("--subresource", default="", choices=("", "status"))
-    sessions.arguments(parser)
+    sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    with Session.begin(options) as session:
-        resource, name = words.one(session, options.what)
-        title = resource.title(name)
-        before = output.yaml_text(output.without_managed(session.get(resource, name)))
-        after, draft = edited(before, f"podium-{resource.resource}-{name}-")
+    with CommandSession.from_options(options) as session:
+        resource, name = words.select_one_object(session, options.what)
+        title = resource.format_name(name)
+        before = output.format_yaml(output.strip_managed_fields(session.get(resource, name)))
+        after, draft = open_in_editor(before, f"podium-{resource.resource}-{name}-")
         if after.strip() in ("", before.strip()):
             draft.unlink()
             print(f"{title} not changed")
             return 0
         try:
-            obj = manifests.parse(str(draft), after)[0].object
-            path = resource.path(session.place(resource), name, options.subresource)
-            session.connection.call("PUT", path, {"fieldManager": MANAGER, "fieldValidation": "Strict"}, obj)
+            obj = manifests.parse_manifests(str(draft), after)[0].object
+            path = resource.build_path(session.resolve_namespace(resource), name, options.subresource)
+            session.connection.request("PUT", path, {"fieldManager": FIELD_MANAGER, "fieldValidation": "Strict"}, obj)
         except CommandError as error:
             raise CommandError(f"{error}; your text is kept in {draft}") from error
         draft.unlink()
@@ -44,7 +44,7 @@ def run(options: argparse.Namespace) -> int:
     return 0
 
 
-def edited(text: str, prefix: str) -> tuple[str, Path]:
+def open_in_editor(text: str, prefix: str) -> tuple[str, Path]:
     """The text after editing, and the temporary file that holds it."""
     editor = os.environ.get("KUBE_EDITOR") or os.environ.get("VISUAL") or os.environ.get("EDITOR") or "vi"
     descriptor, name = tempfile.mkstemp(prefix=prefix, suffix=".yaml")

@@ -8,10 +8,10 @@ from typing import Any
 
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.session import Session
+from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.show import output
-from orchestrator.cli.show.event_rows import last_seen, rows, when
-from orchestrator.cli.show.table import line, table, widths
+from orchestrator.cli.show.event_rows import build_event_rows, event_sort_key, get_last_timestamp
+from orchestrator.cli.show.table import compute_column_widths, format_row, format_table
 
 Object = dict[str, Any]
 HEADER = ["LAST SEEN", "TYPE", "REASON", "OBJECT", "MESSAGE"]
@@ -22,51 +22,61 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--types", default="", metavar="TYPE,...", help="Warning, Normal")
     parser.add_argument("-w", "--watch", action="store_true", help="also print new events as they occur")
     parser.add_argument("--no-headers", action="store_true")
-    output.arguments(parser)
-    sessions.arguments(parser, every_namespace=True)
+    output.add_output_arguments(parser)
+    sessions.add_cluster_arguments(parser, every_namespace=True)
 
 
 def run(options: argparse.Namespace) -> int:
-    wanted = {part.strip().lower() for part in options.types.split(",") if part}
-    with Session.begin(options) as session:
-        events = session.find("events")
-        query = {"fieldSelector": about(session, options.about)}
-        listing = session.connection.get(events.path(session.namespace), query)
-        found = sorted(listing.get("items") or (), key=when)
-        found = [event for event in found if not wanted or str(event.get("type", "")).lower() in wanted]
-        if output.structured(options.output):
-            shared = {"apiVersion": "v1", "kind": "Event"}
-            whole = [(events, {**shared, **event}) for event in found]
-            print("\n".join(output.lines(whole, options.output, single=False, managed=options.show_managed_fields)))
+    event_types = {part.strip().lower() for part in options.types.split(",") if part}
+    with CommandSession.from_options(options) as session:
+        events = session.find_resource("events")
+        query = {"fieldSelector": build_object_selector(session, options.about)}
+        listing = session.connection.get(events.build_path(session.namespace), query)
+        selected = sorted(listing.get("items") or (), key=event_sort_key)
+        selected = [event for event in selected if not event_types or str(event.get("type", "")).lower() in event_types]
+        if output.needs_full_objects(options.output):
+            type_meta = {"apiVersion": "v1", "kind": "Event"}
+            full_objects = [(events, {**type_meta, **event}) for event in selected]
+            print(
+                "\n".join(
+                    output.format_objects(
+                        full_objects, options.output, single=False, managed=options.show_managed_fields
+                    )
+                )
+            )
             return 0
-        shown = show(found, session, options)
+        column_widths = print_event_table(selected, session, options)
         if options.watch:
             revision = listing["metadata"]["resourceVersion"]
-            path = events.path(session.namespace)
-            for change in session.connection.events(path, {**query, "resourceVersion": revision}):
+            path = events.build_path(session.namespace)
+            for change in session.connection.watch_events(path, {**query, "resourceVersion": revision}):
                 event = change["object"]
-                if change["type"] != "DELETED" and (not wanted or str(event.get("type", "")).lower() in wanted):
-                    one = rows([event], moment(event, session.now), namespaces=not session.namespace)[0]
-                    shown = widths([one], shown)
-                    print(line(one, shown), flush=True)
+                if change["type"] != "DELETED" and (
+                    not event_types or str(event.get("type", "")).lower() in event_types
+                ):
+                    row = build_event_rows(
+                        [event], get_reference_time(event, session.now), namespaces=not session.namespace
+                    )[0]
+                    column_widths = compute_column_widths([row], column_widths)
+                    print(format_row(row, column_widths), flush=True)
     return 0
 
 
-def moment(event: Object, now: float) -> float:
+def get_reference_time(event: Object, now: float) -> float:
     """The reference time for an event's age: never before the event, in case the cluster's clock is ahead."""
-    return max(now, last_seen(event) or now)
+    return max(now, get_last_timestamp(event) or now)
 
 
-def about(session: Session, words_given: str) -> str:
-    if not words_given:
+def build_object_selector(session: CommandSession, reference: str) -> str:
+    if not reference:
         return ""
-    resource, name = words.one(session, [words_given])
+    resource, name = words.select_one_object(session, [reference])
     return f"involvedObject.kind={resource.kind},involvedObject.name={name}"
 
 
-def show(found: Sequence[Object], session: Session, options: argparse.Namespace) -> list[int]:
+def print_event_table(events: Sequence[Object], session: CommandSession, options: argparse.Namespace) -> list[int]:
     """Print the table and return its column widths."""
-    cells = rows(found, session.now, namespaces=not session.namespace)
+    cells = build_event_rows(events, session.now, namespaces=not session.namespace)
     if not cells and not options.watch:
         from sys import stderr
 
@@ -74,6 +84,6 @@ def show(found: Sequence[Object], session: Session, options: argparse.Namespace)
         return []
     if not options.no_headers:
         cells.insert(0, [*(["NAMESPACE"] if not session.namespace else []), *HEADER])
-    for text in table(cells):
+    for text in format_table(cells):
         print(text, flush=True)
-    return widths(cells)
+    return compute_column_widths(cells)

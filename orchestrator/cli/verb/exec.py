@@ -17,7 +17,7 @@ from typing import IO, Any
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import pods as of_pods
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.session import Session
+from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.terminal import CommandError
 
 Object = dict[str, Any]
@@ -29,7 +29,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("-i", "--stdin", action="store_true", help="forward standard input to the command")
     parser.add_argument("-t", "--tty", action="store_true", help="allocate a terminal")
     parser.add_argument("-c", "--container", default="")
-    sessions.arguments(parser)
+    sessions.add_cluster_arguments(parser)
     parser.add_argument("what", help="web-1 or deploy/web")
     parser.add_argument("words", nargs="*", metavar="-- COMMAND", help="the command and its arguments, after --")
 
@@ -38,27 +38,31 @@ def run(options: argparse.Namespace) -> int:
     command = [*options.words, *options.after]
     if not command:
         raise CommandError("no command given; usage: podium exec POD -- COMMAND", code=2)
-    with Session.begin(options) as session:
-        resource, name = words.one(session, [options.what], default="pods")
-        pod = of_pods.one(session, resource, name)
-        query = [("command", word) for word in command]
-        query.append(("container", of_pods.container(pod, options.container)))
-        return converse(session, pod, "exec", query, stdin=options.stdin, tty=options.tty)
+    with CommandSession.from_options(options) as session:
+        resource, name = words.select_one_object(session, [options.what], default="pods")
+        pod = of_pods.select_pod(session, resource, name)
+        query = [("command", argument) for argument in command]
+        query.append(("container", of_pods.select_container(pod, options.container)))
+        return connect_terminal(session, pod, "exec", query, stdin=options.stdin, tty=options.tty)
 
 
-def converse(session: Session, pod: Object, kind: str, query: list[tuple[str, str]], *, stdin: bool, tty: bool) -> int:
+def connect_terminal(
+    session: CommandSession, pod: Object, kind: str, query: list[tuple[str, str]], *, stdin: bool, tty: bool
+) -> int:
     """Connect this terminal to a program of the pod until it ends. ``kind`` is exec or attach."""
     tty = tty and sys.stdin.isatty()
     query = [*query, ("stdout", "true"), *([("stdin", "true")] if stdin else [])]
     query.append(("tty", "true") if tty else ("stderr", "true"))
-    path = session.find("pods").path(pod["metadata"]["namespace"], pod["metadata"]["name"], kind)
+    path = session.find_resource("pods").build_path(pod["metadata"]["namespace"], pod["metadata"]["name"], kind)
     source = sys.stdin.buffer if stdin else None
     with raw_terminal(tty and stdin):
-        return asyncio.run(stream(session, path, query, source, sys.stdout.buffer, sys.stderr.buffer, tty=tty))
+        return asyncio.run(
+            stream_program_io(session, path, query, source, sys.stdout.buffer, sys.stderr.buffer, tty=tty)
+        )
 
 
-async def stream(
-    session: Session,
+async def stream_program_io(
+    session: CommandSession,
     path: str,
     query: list[tuple[str, str]],
     source: IO[bytes] | None,
@@ -68,22 +72,22 @@ async def stream(
     tty: bool = False,
 ) -> int:
     """Exchange the streams of a program with these files until it ends. Returns its exit code."""
-    from orchestrator.cli.remote.sockets import V4, V5, connect
+    from orchestrator.cli.remote.sockets import V4, V5, open_websocket
 
-    async with connect(session.connection, path, query, (V5, V4)) as socket:
+    async with open_websocket(session.connection, path, query, (V5, V4)) as socket:
         tasks = [] if source is None else [asyncio.create_task(send_input(socket, source), name="stdin")]
         if tty:
-            watch_size(socket)
+            forward_terminal_size(socket)
         try:
-            return await receive(socket, output, errors)
+            return await receive_output(socket, output, errors)
         finally:
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
 
 
-async def receive(socket: Any, output: IO[bytes], errors: IO[bytes]) -> int:
-    """Write what the command says until the server closes the stream; return the command's exit code."""
+async def receive_output(socket: Any, output: IO[bytes], errors: IO[bytes]) -> int:
+    """Write the command's output until the server closes the stream; return the command's exit code."""
     code: int | None = None
     async for message in socket:
         data = message.data if isinstance(message.data, bytes) else message.data.encode()
@@ -91,7 +95,7 @@ async def receive(socket: Any, output: IO[bytes], errors: IO[bytes]) -> int:
             continue
         channel, content = data[0], data[1:]
         if channel == ERROR and content:
-            code = exit_code(json.loads(content))
+            code = parse_exit_code(json.loads(content))
         elif channel in (STDOUT, STDERR) and content:
             out = output if channel == STDOUT else errors
             out.write(content)
@@ -101,7 +105,7 @@ async def receive(socket: Any, output: IO[bytes], errors: IO[bytes]) -> int:
     return code
 
 
-def exit_code(status: Object) -> int:
+def parse_exit_code(status: Object) -> int:
     """The exit code in the final ``Status``. Raises ``CommandError`` if the command could not run."""
     if status.get("status") == "Success":
         return 0
@@ -131,34 +135,34 @@ async def read_input(source: IO[bytes]) -> AsyncIterator[bytes]:
         yield chunk
 
 
-def watch_size(socket: Any) -> None:
+def forward_terminal_size(socket: Any) -> None:
     """Send the terminal's size now and after each change."""
     loop = asyncio.get_running_loop()
     pending: set[asyncio.Task[None]] = set()
 
-    def tell() -> None:
+    def send_size() -> None:
         columns, rows = shutil.get_terminal_size()
         size = json.dumps({"Width": columns, "Height": rows}).encode()
         task = asyncio.ensure_future(socket.send_bytes(bytes((RESIZE,)) + size))
         pending.add(task)
         task.add_done_callback(pending.discard)
 
-    tell()
-    loop.add_signal_handler(signal.SIGWINCH, tell)
+    send_size()
+    loop.add_signal_handler(signal.SIGWINCH, send_size)
 
 
 @contextmanager
-def raw_terminal(wanted: bool) -> Iterator[None]:
+def raw_terminal(enabled: bool) -> Iterator[None]:
     """Switch the terminal to raw mode, so that control keys reach the command."""
-    if not wanted or not os.isatty(0):
+    if not enabled or not os.isatty(0):
         yield
         return
     import termios
     import tty
 
-    before = termios.tcgetattr(0)
+    saved_attributes = termios.tcgetattr(0)
     tty.setraw(0)
     try:
         yield
     finally:
-        termios.tcsetattr(0, termios.TCSADRAIN, before)
+        termios.tcsetattr(0, termios.TCSADRAIN, saved_attributes)

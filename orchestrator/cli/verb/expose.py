@@ -7,7 +7,7 @@ from typing import Any
 
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.session import Session
+from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.terminal import CommandError
 from orchestrator.cli.verb import create_objects, pairs
 
@@ -29,21 +29,21 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--labels", "-l", default="", metavar="KEY=VALUE,...")
     parser.add_argument("--cluster-ip", default="", help="an address, or None for a headless Service")
-    create_objects.arguments(parser)
-    sessions.arguments(parser)
+    create_objects.add_creation_arguments(parser)
+    sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    with Session.begin(options) as session:
-        resource, name = words.one(session, options.what)
-        made = service(session.get(resource, name), resource.title(name), options)
-        return create_objects.make(session, [made], options, done="exposed")
+    with CommandSession.from_options(options) as session:
+        resource, name = words.select_one_object(session, options.what)
+        manifest = build_service(session.get(resource, name), resource.format_name(name), options)
+        return create_objects.create_and_print(session, [manifest], options, verb="exposed")
 
 
-def service(source: Object, title: str, options: argparse.Namespace) -> Object:
+def build_service(source: Object, title: str, options: argparse.Namespace) -> Object:
     """Build the Service for ``source``. Raises ``CommandError`` if it lacks a selector or a port."""
-    labels = pairs.parse(options.labels.split(",")) if options.labels else source["metadata"].get("labels") or {}
-    spec: Object = {"selector": selector(source, title, options), "ports": ports(source, title, options)}
+    labels = pairs.parse_pairs(options.labels.split(",")) if options.labels else source["metadata"].get("labels") or {}
+    spec: Object = {"selector": derive_selector(source, title, options), "ports": derive_ports(source, title, options)}
     if options.type:
         spec["type"] = options.type
     if options.cluster_ip:
@@ -52,42 +52,44 @@ def service(source: Object, title: str, options: argparse.Namespace) -> Object:
     return {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name, "labels": labels}, "spec": spec}
 
 
-def selector(source: Object, title: str, options: argparse.Namespace) -> Object:
+def derive_selector(source: Object, title: str, options: argparse.Namespace) -> Object:
     if options.selector:
-        return dict(pairs.parse(options.selector.split(",")))
+        return dict(pairs.parse_pairs(options.selector.split(",")))
     if source["kind"] == "Pod":
-        found = source["metadata"].get("labels") or {}
+        labels = source["metadata"].get("labels") or {}
     else:
-        found = (source.get("spec") or {}).get("selector") or {}
-        found = found.get("matchLabels") or {} if source["kind"] not in ("Service", "ReplicationController") else found
-    if not found:
+        labels = (source.get("spec") or {}).get("selector") or {}
+        labels = (
+            labels.get("matchLabels") or {} if source["kind"] not in ("Service", "ReplicationController") else labels
+        )
+    if not labels:
         raise CommandError(f"{title} selects no pods by labels; give --selector")
-    return dict(found)
+    return dict(labels)
 
 
-def ports(source: Object, title: str, options: argparse.Namespace) -> list[Object]:
+def derive_ports(source: Object, title: str, options: argparse.Namespace) -> list[Object]:
     target: int | str | None = (
         int(options.target_port) if options.target_port.isdigit() else options.target_port or None
     )
     if options.port:
-        known = [{"port": options.port}]
+        source_ports = [{"port": options.port}]
     else:
         spec = source.get("spec") or {}
         pod = spec if source["kind"] == "Pod" else (spec.get("template") or {}).get("spec") or {}
         declared = [port for container in pod.get("containers") or () for port in container.get("ports") or ()]
-        known = (
+        source_ports = (
             [{"port": port.get("containerPort"), "protocol": port.get("protocol", "TCP")} for port in declared]
             or spec.get("ports")
             or []
         )
-    if not known:
+    if not source_ports:
         raise CommandError(f"{title} declares no port; give --port")
-    made = []
-    for number, port in enumerate(known, 1):
+    service_ports = []
+    for number, port in enumerate(source_ports, 1):
         entry = {
             "port": port["port"],
             "protocol": options.protocol or port.get("protocol", "TCP"),
             "targetPort": target or port["port"],
         }
-        made.append({"name": f"port-{number}", **entry} if len(known) > 1 else entry)
-    return made
+        service_ports.append({"name": f"port-{number}", **entry} if len(source_ports) > 1 else entry)
+    return service_ports

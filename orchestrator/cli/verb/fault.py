@@ -7,13 +7,13 @@ from typing import Any
 
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
-from orchestrator.cli.remote.session import Session
+from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.terminal import CommandError
 
-PATH = "/podium/v1/faults"
-REFUSED = "this cluster takes no faults; a daemon with real containers needs the setting `faults: true`"
+FAULTS_PATH = "/podium/v1/faults"
+FAULTS_DISABLED_MESSAGE = "this cluster takes no faults; a daemon with real containers needs the setting `faults: true`"
 OPTIONS = ("who", "verb", "path", "times", "retry_after", "applied", "silent", "message")
-OF_NODES = ("kill", "power-off", "revive", "partition", "clock-skew")
+NODE_FAULTS = ("kill", "power-off", "revive", "partition", "clock-skew")
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -33,35 +33,35 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--applied", action="store_true", default=None, help="time-out: perform the request anyway")
     parser.add_argument("--silent", action="store_true", default=None, help="cut-watches: do not notify the watcher")
     parser.add_argument("--message", help="refuse, fail-pull: the text of the error")
-    sessions.arguments(parser)
+    sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    body = request(options)
-    if options.selector and options.fault.replace("_", "-") not in OF_NODES:
-        raise CommandError(f"podium fault: -l is for {', '.join(OF_NODES)}, not for {options.fault}", code=2)
-    with Session.begin(options) as session:
+    body = build_fault_request(options)
+    if options.selector and options.fault.replace("_", "-") not in NODE_FAULTS:
+        raise CommandError(f"podium fault: -l is for {', '.join(NODE_FAULTS)}, not for {options.fault}", code=2)
+    with CommandSession.from_options(options) as session:
         if not options.selector:
-            return _inject(session, body)
-        nodes = session.list(session.discovery.find("nodes"), "", labels=options.selector)
+            return _inject_fault(session, body)
+        nodes = session.list(session.discovery.find_resource("nodes"), "", labels=options.selector)
         if not nodes:
             raise CommandError(f"podium fault: no node has the labels {options.selector}")
         names = [node["metadata"]["name"] for node in nodes]
-        return max(_inject(session, body | {"arguments": [name, *options.arguments]}) for name in names)
+        return max(_inject_fault(session, body | {"arguments": [name, *options.arguments]}) for name in names)
 
 
-def _inject(session: Session, body: dict[str, Any]) -> int:
+def _inject_fault(session: CommandSession, body: dict[str, Any]) -> int:
     try:
-        done = session.connection.call("POST", PATH, body=body)[1]
+        response = session.connection.request("POST", FAULTS_PATH, body=body)[1]
     except ApiError as error:
         if error.code != 404:
             raise
-        raise CommandError(f"podium fault: {REFUSED}") from error
-    print(done["fault"] if done["done"] else f"{done['fault']}: there was none")
-    return 0 if done["done"] else 1
+        raise CommandError(f"podium fault: {FAULTS_DISABLED_MESSAGE}") from error
+    print(response["fault"] if response["done"] else f"{response['fault']}: there was none")
+    return 0 if response["done"] else 1
 
 
-def request(options: argparse.Namespace) -> dict[str, Any]:
+def build_fault_request(options: argparse.Namespace) -> dict[str, Any]:
     """The body of the request: the name of a method of ``cluster.faults``, and its arguments."""
-    given = {name: getattr(options, name) for name in OPTIONS if getattr(options, name) is not None}
-    return {"fault": options.fault.replace("-", "_"), "arguments": options.arguments, "options": given}
+    fault_options = {name: getattr(options, name) for name in OPTIONS if getattr(options, name) is not None}
+    return {"fault": options.fault.replace("-", "_"), "arguments": options.arguments, "options": fault_options}

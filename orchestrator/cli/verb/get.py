@@ -11,10 +11,10 @@ from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.arguments import Selection
 from orchestrator.cli.remote.connection import GONE, TABLE, ApiError
-from orchestrator.cli.remote.session import PAGE, Session
+from orchestrator.cli.remote.session import PAGE_SIZE, CommandSession
 from orchestrator.cli.show import output, rows
-from orchestrator.cli.show.rows import Layout
-from orchestrator.cli.show.table import line, widths
+from orchestrator.cli.show.rows import TableLayout
+from orchestrator.cli.show.table import compute_column_widths, format_row
 from orchestrator.cli.terminal import CommandError
 
 Object = dict[str, Any]
@@ -39,45 +39,49 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--sort-by", default="", metavar="PATH", help=".metadata.creationTimestamp")
     parser.add_argument("--raw", metavar="PATH", help="print the response to a GET of this path")
-    output.arguments(parser)
-    sessions.moment(parser)
-    sessions.arguments(parser, every_namespace=True)
+    output.add_output_arguments(parser)
+    sessions.add_point_in_time_argument(parser)
+    sessions.add_cluster_arguments(parser, every_namespace=True)
 
 
 def run(options: argparse.Namespace) -> int:
-    with Session.begin(options) as session:
+    with CommandSession.from_options(options) as session:
         if options.raw:
-            print(session.connection.text(options.raw))
+            print(session.connection.get_text(options.raw))
             return 0
-        selections = chosen(session, options)
-        whole = output.structured(options.output)
+        selections = select_requested_objects(session, options)
+        full_objects = output.needs_full_objects(options.output)
         if options.watch or options.watch_only:
             if options.at:
                 raise CommandError("what was does not change: give --watch or --at", code=2)
-            return watch(session, selections, options, whole=whole)
-        return show_whole(session, selections, options) if whole else show_tables(session, selections, options)
+            return watch_and_print(session, selections, options, full_objects=full_objects)
+        return (
+            print_full_objects(session, selections, options)
+            if full_objects
+            else print_tables(session, selections, options)
+        )
 
 
-def chosen(session: Session, options: argparse.Namespace) -> list[Selection]:
+def select_requested_objects(session: CommandSession, options: argparse.Namespace) -> list[Selection]:
     if not options.filename:
-        return words.select(session, options.what)
+        return words.parse_selections(session, options.what)
     from orchestrator.cli.remote import manifests
 
-    found = []
-    for manifest in manifests.read(options.filename, recursive=options.recursive):
+    selections = []
+    for manifest in manifests.read_manifests(options.filename, recursive=options.recursive):
         obj = manifest.object
         resource = session.discovery.find_kind(obj["apiVersion"], obj["kind"])
-        session.own_namespace = session.place(resource, obj) or session.own_namespace
-        found.append(Selection(resource, (obj["metadata"]["name"],)))
-    return found
+        session.own_namespace = session.resolve_namespace(resource, obj) or session.own_namespace
+        selections.append(Selection(resource, (obj["metadata"]["name"],)))
+    return selections
 
 
-def query(options: argparse.Namespace) -> dict[str, str | int | bool | None]:
+def build_selector_query(options: argparse.Namespace) -> dict[str, str | int | bool | None]:
     return {"labelSelector": options.selector, "fieldSelector": options.field_selector}
 
 
-def answers(
-    session: Session, selection: Selection, options: argparse.Namespace, accept: str, include: str = ""
+def fetch_documents(
+    session: CommandSession, selection: Selection, options: argparse.Namespace, accept: str, include: str = ""
 ) -> Iterator[Object]:
     """One response per name, or one per page of the list."""
     resource = selection.resource
@@ -86,73 +90,73 @@ def answers(
             raise CommandError("names cannot be combined with -A; give -n NAMESPACE instead", code=2)
         for name in selection.names:
             try:
-                path = resource.path(session.place(resource), name)
+                path = resource.build_path(session.resolve_namespace(resource), name)
                 yield session.connection.get(path, {"includeObject": include}, accept=accept)
             except ApiError as error:
                 if error.code != 404:
                     raise
-                missing(error, options)
+                report_not_found(error, options)
         return
     token = ""
     while True:
-        asked = {**query(options), "limit": PAGE, "continue": token, "includeObject": include}
-        page = session.connection.get(resource.path(session.namespace), asked, accept=accept)
+        page_query = {**build_selector_query(options), "limit": PAGE_SIZE, "continue": token, "includeObject": include}
+        page = session.connection.get(resource.build_path(session.namespace), page_query, accept=accept)
         yield page
         token = (page.get("metadata") or {}).get("continue") or ""
         if not token:
             return
 
 
-def missing(error: ApiError, options: argparse.Namespace) -> None:
+def report_not_found(error: ApiError, options: argparse.Namespace) -> None:
     """Report a missing object and continue with the others; the exit code becomes 1."""
     if not options.ignore_not_found:
         print(error, file=sys.stderr)
         options.failed = True
 
 
-def show_whole(session: Session, selections: Sequence[Selection], options: argparse.Namespace) -> int:
-    found = []
+def print_full_objects(session: CommandSession, selections: Sequence[Selection], options: argparse.Namespace) -> int:
+    objects = []
     for selection in selections:
         resource = selection.resource
-        shared = {"apiVersion": resource.api_version, "kind": resource.kind}
-        for document in answers(session, selection, options, "application/json"):
+        type_meta = {"apiVersion": resource.api_version, "kind": resource.kind}
+        for document in fetch_documents(session, selection, options, "application/json"):
             items = [document] if selection.names else document.get("items") or []
-            found += [(resource, {**shared, **item}) for item in items]
+            objects += [(resource, {**type_meta, **item}) for item in items]
     single = len(selections) == 1 and len(selections[0].names) == 1
-    if found or not single:
-        sort(found, options.sort_by)
-        for text in output.lines(
-            found, options.output, single=single, managed=options.show_managed_fields, headings=not options.no_headers
+    if objects or not single:
+        sort_objects(objects, options.sort_by)
+        for text in output.format_objects(
+            objects, options.output, single=single, managed=options.show_managed_fields, headings=not options.no_headers
         ):
             print(text)
     return 1 if getattr(options, "failed", False) else 0
 
 
-def sort(found: list[Any], path: str) -> None:
+def sort_objects(objects: list[Any], path: str) -> None:
     if path:
-        from orchestrator.cli.show.sorting import key
+        from orchestrator.cli.show.sorting import build_sort_key
 
-        found.sort(key=lambda entry: key(path, entry[1]))
+        objects.sort(key=lambda entry: build_sort_key(path, entry[1]))
 
 
-def layout(selection: Selection, options: argparse.Namespace, several: bool) -> Layout:
+def build_layout(selection: Selection, options: argparse.Namespace, several: bool) -> TableLayout:
     resource = selection.resource
-    named = several or options.show_kind
-    return Layout(
+    show_kind = several or options.show_kind
+    return TableLayout(
         wide=options.output == "wide",
         namespaces=options.all_namespaces and resource.namespaced,
         labels=options.show_labels,
-        label_columns=tuple(key for word in options.label_columns for key in word.split(",")),
-        prefix=resource.title("") if named else "",
+        label_columns=tuple(key for argument in options.label_columns for key in argument.split(",")),
+        prefix=resource.format_name("") if show_kind else "",
     )
 
 
-def show_tables(session: Session, selections: Sequence[Selection], options: argparse.Namespace) -> int:
+def print_tables(session: CommandSession, selections: Sequence[Selection], options: argparse.Namespace) -> int:
     several = len(selections) > 1
     printed = False
     for selection in selections:
-        shown = layout(selection, options, several)
-        lines = table_lines(session, selection, options, shown)
+        table_layout = build_layout(selection, options, several)
+        lines = fetch_table_lines(session, selection, options, table_layout)
         if lines and printed and several:
             print()
         for text in lines:
@@ -160,115 +164,125 @@ def show_tables(session: Session, selections: Sequence[Selection], options: argp
         printed = printed or bool(lines)
     failed = getattr(options, "failed", False)
     if not printed and not failed and not options.ignore_not_found:
-        nothing(session, selections)
+        report_no_resources(session, selections)
     return 1 if failed else 0
 
 
-def table_lines(session: Session, selection: Selection, options: argparse.Namespace, shown: Layout) -> list[str]:
+def fetch_table_lines(
+    session: CommandSession, selection: Selection, options: argparse.Namespace, table_layout: TableLayout
+) -> list[str]:
     definitions: list[Object] = []
-    found: list[Object] = []
+    table_rows: list[Object] = []
     include = "Object" if options.sort_by else ""
-    for document in answers(session, selection, options, TABLE, include):
+    for document in fetch_documents(session, selection, options, TABLE, include):
         page = rows.as_table(document, session.now)
         definitions = definitions or page.get("columnDefinitions") or []
-        found += page.get("rows") or []
+        table_rows += page.get("rows") or []
     if options.sort_by:
-        from orchestrator.cli.show.sorting import key
+        from orchestrator.cli.show.sorting import build_sort_key
 
-        found.sort(key=lambda row: key(options.sort_by, row["object"]))
-    cells = [rows.cells(row, definitions, shown) for row in found]
+        table_rows.sort(key=lambda row: build_sort_key(options.sort_by, row["object"]))
+    cells = [rows.build_row_cells(row, definitions, table_layout) for row in table_rows]
     if cells and not options.no_headers:
-        cells.insert(0, rows.header(definitions, shown))
-    columns = widths(cells)
-    return [line(row, columns) for row in cells]
+        cells.insert(0, rows.build_header(definitions, table_layout))
+    columns = compute_column_widths(cells)
+    return [format_row(row, columns) for row in cells]
 
 
-def nothing(session: Session, selections: Sequence[Selection]) -> None:
+def report_no_resources(session: CommandSession, selections: Sequence[Selection]) -> None:
     everywhere = not session.namespace or not any(selection.resource.namespaced for selection in selections)
-    place = "" if everywhere else f" in {session.namespace} namespace"
-    print(f"No resources found{place}", file=sys.stderr)
+    location = "" if everywhere else f" in {session.namespace} namespace"
+    print(f"No resources found{location}", file=sys.stderr)
 
 
-def watch(session: Session, selections: Sequence[Selection], options: argparse.Namespace, *, whole: bool) -> int:
+def watch_and_print(
+    session: CommandSession, selections: Sequence[Selection], options: argparse.Namespace, *, full_objects: bool
+) -> int:
     """Print the current objects, then each change, until interrupted."""
     if len(selections) != 1 or len(selections[0].names) > 1:
         raise CommandError("watch one type or one object at a time", code=2)
     selection = selections[0]
     resource = selection.resource
-    place = session.place(resource) if selection.names else session.namespace
-    asked = query(options)
+    namespace = session.resolve_namespace(resource) if selection.names else session.namespace
+    watch_query = build_selector_query(options)
     if selection.names:
-        asked["fieldSelector"] = f"metadata.name={selection.names[0]}"
-    accept = "application/json" if whole else TABLE
-    path = resource.path(place)
-    listing = session.connection.get(path, asked, accept=accept)
-    printer = Watched(session, selection, options, whole=whole)
+        watch_query["fieldSelector"] = f"metadata.name={selection.names[0]}"
+    accept = "application/json" if full_objects else TABLE
+    path = resource.build_path(namespace)
+    listing = session.connection.get(path, watch_query, accept=accept)
+    printer = WatchPrinter(session, selection, options, full_objects=full_objects)
     if not options.watch_only:
-        printer.listing(listing)
+        printer.print_listing(listing)
     revision = listing["metadata"]["resourceVersion"]
     while True:
         try:
-            for event in session.connection.events(path, {**asked, "resourceVersion": revision}, accept=accept):
-                revision = printer.event(event) or revision
+            for event in session.connection.watch_events(
+                path, {**watch_query, "resourceVersion": revision}, accept=accept
+            ):
+                revision = printer.print_event(event) or revision
         except ApiError as error:
             if error.code != GONE:
                 raise
-            revision = session.connection.get(path, {**asked, "limit": 1})["metadata"]["resourceVersion"]
+            revision = session.connection.get(path, {**watch_query, "limit": 1})["metadata"]["resourceVersion"]
 
 
-class Watched:
+class WatchPrinter:
     """Prints the rows or objects of a watch. Column widths only grow, so later rows stay aligned."""
 
-    def __init__(self, session: Session, selection: Selection, options: argparse.Namespace, *, whole: bool) -> None:
+    def __init__(
+        self, session: CommandSession, selection: Selection, options: argparse.Namespace, *, full_objects: bool
+    ) -> None:
         self._session = session
         self._resource = selection.resource
-        self._layout = layout(selection, options, several=False)
+        self._layout = build_layout(selection, options, several=False)
         self._options = options
-        self._whole = whole
+        self._full_objects = full_objects
         self._definitions: list[Object] = []
-        self._columns: list[int] = []
-        self._headed = options.no_headers
+        self._column_widths: list[int] = []
+        self._header_printed = options.no_headers
 
-    def listing(self, document: Object) -> None:
-        if self._whole:
+    def print_listing(self, document: Object) -> None:
+        if self._full_objects:
             for item in document.get("items") or ():
-                self._object(item)
+                self._print_object(item)
         else:
-            self._rows(rows.as_table(document, self._session.now))
+            self._print_rows(rows.as_table(document, self._session.now))
 
-    def event(self, event: Object) -> str | None:
+    def print_event(self, event: Object) -> str | None:
         """Print one event and return its resourceVersion."""
         obj = event["object"]
         metadata = obj.get("metadata") or {}
         revision: str | None = metadata.get("resourceVersion")
         if event["type"] == "BOOKMARK":
             return revision
-        if self._whole:
-            self._object(obj)
+        if self._full_objects:
+            self._print_object(obj)
             return revision
         table = rows.as_table(obj, self._session.now)
-        self._rows(table)
+        self._print_rows(table)
         for row in table.get("rows") or ():
             revision = ((row.get("object") or {}).get("metadata") or {}).get("resourceVersion") or revision
         return revision
 
-    def _object(self, obj: Object) -> None:
-        shared = {"apiVersion": self._resource.api_version, "kind": self._resource.kind}
-        found = [(self._resource, {**shared, **obj})]
+    def _print_object(self, obj: Object) -> None:
+        type_meta = {"apiVersion": self._resource.api_version, "kind": self._resource.kind}
+        objects = [(self._resource, {**type_meta, **obj})]
         managed = self._options.show_managed_fields
         form = self._options.output
         if form == "yaml":
             print("---")
-        for text in output.lines(found, form, single=True, managed=managed, headings=not self._headed):
+        for text in output.format_objects(
+            objects, form, single=True, managed=managed, headings=not self._header_printed
+        ):
             print(text, flush=True)
-        self._headed = True
+        self._header_printed = True
 
-    def _rows(self, table: Object) -> None:
+    def _print_rows(self, table: Object) -> None:
         self._definitions = table.get("columnDefinitions") or self._definitions
-        cells = [rows.cells(row, self._definitions, self._layout) for row in table.get("rows") or ()]
-        if cells and not self._headed:
-            cells.insert(0, rows.header(self._definitions, self._layout))
-            self._headed = True
-        self._columns = widths(cells, self._columns)
+        cells = [rows.build_row_cells(row, self._definitions, self._layout) for row in table.get("rows") or ()]
+        if cells and not self._header_printed:
+            cells.insert(0, rows.build_header(self._definitions, self._layout))
+            self._header_printed = True
+        self._column_widths = compute_column_widths(cells, self._column_widths)
         for row in cells:
-            print(line(row, self._columns), flush=True)
+            print(format_row(row, self._column_widths), flush=True)

@@ -7,20 +7,20 @@ import json
 from collections.abc import Iterator
 from typing import Any
 
-from orchestrator.apimachinery.differences import differences
+from orchestrator.apimachinery.differences import describe_differences
 from orchestrator.apimachinery.timestamps import parse_time, short_duration
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import moments
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError, Query
-from orchestrator.cli.remote.resource import Resource
-from orchestrator.cli.remote.session import Session
-from orchestrator.cli.show.output import without_managed, yaml_text
+from orchestrator.cli.remote.resource import DiscoveredResource
+from orchestrator.cli.remote.session import CommandSession
+from orchestrator.cli.show.output import format_yaml, strip_managed_fields
 from orchestrator.cli.terminal import CommandError
 
 Object = dict[str, Any]
-PATH = "/podium/v1/history"
-MAX_LINES = 10
+HISTORY_PATH = "/podium/v1/history"
+MAX_FIELDS_PER_CHANGE = 10
 """The maximum number of fields that are printed for one change."""
 
 
@@ -30,40 +30,45 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--status", action="store_true", help="show changes of the status too")
     parser.add_argument("--revision", type=int, metavar="R", help="print the whole object as it was at this revision")
     parser.add_argument("-o", "--output", choices=("json",), help="all versions as JSON")
-    sessions.arguments(parser)
+    sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    with Session.begin(options) as session:
-        resource, name = words.one(session, options.what)
+    with CommandSession.from_options(options) as session:
+        resource, name = words.select_one_object(session, options.what)
         if options.revision:
-            moments.enter(session.connection, str(options.revision))
-            found = {"apiVersion": resource.api_version, "kind": resource.kind, **session.get(resource, name)}
-            print(json.dumps(found, indent=2) if options.output else yaml_text(without_managed(found)), end="")
+            moments.pin_connection(session.connection, str(options.revision))
+            document = {"apiVersion": resource.api_version, "kind": resource.kind, **session.get(resource, name)}
+            print(
+                json.dumps(document, indent=2) if options.output else format_yaml(strip_managed_fields(document)),
+                end="",
+            )
             return 0
-        found = read(session, resource, name, options.limit, status=options.status)
-        versions = found["versions"]
+        document = fetch_history(session, resource, name, options.limit, status=options.status)
+        versions = document["versions"]
         if options.output:
-            print(json.dumps(found, indent=2))
+            print(json.dumps(document, indent=2))
             return 0
-        title = resource.title(name)
+        title = resource.format_name(name)
         if not versions:
             raise CommandError(f"{title} is unknown, or was deleted before the recorded history")
-        print("\n".join(lines(versions, session.now, status=options.status)))
-        if not found["exists"]:
+        print("\n".join(format_history(versions, session.now, status=options.status)))
+        if not document["exists"]:
             print(f"{title} was deleted since; `podium undelete {name and title}` creates it again")
     return 0
 
 
-def read(session: Session, resource: Resource, name: str, limit: int, *, status: bool = True) -> Object:
+def fetch_history(
+    session: CommandSession, resource: DiscoveredResource, name: str, limit: int, *, status: bool = True
+) -> Object:
     """The newest ``limit`` versions, oldest first. ``status=False`` omits versions that changed only the status."""
-    path = resource.path(session.place(resource), name)
+    path = resource.build_path(session.resolve_namespace(resource), name)
     versions: list[Object] = []
     before = 0
     while True:
         query: Query = {"path": path, "limit": limit - len(versions), "status": str(status).lower(), "before": before}
         try:
-            page = session.connection.get(PATH, query)
+            page = session.connection.get(HISTORY_PATH, query)
         except ApiError as error:
             if error.code == 404:
                 server = session.connection.access.server
@@ -75,7 +80,7 @@ def read(session: Session, resource: Resource, name: str, limit: int, *, status:
             return {"exists": page["exists"], "versions": versions}
 
 
-def lines(versions: list[Object], now: float, *, status: bool = False) -> Iterator[str]:
+def format_history(versions: list[Object], now: float, *, status: bool = False) -> Iterator[str]:
     """Lines for each version and its changed fields. The oldest version has no predecessor, so it shows no fields.
 
     Changes of the object's status are shown only if ``status`` is true.
@@ -84,21 +89,21 @@ def lines(versions: list[Object], now: float, *, status: bool = False) -> Iterat
     for version in versions:
         obj = {name: value for name, value in version["object"].items() if status or name != "status"}
         deleted = version.get("deleted")
-        changed = [] if before is None or deleted else list(differences(before, obj))
+        changed = [] if before is None or deleted else list(describe_differences(before, obj))
         first = before is None
         before = None if deleted else obj
         if not changed and not first and not deleted:
             continue
-        moment = version.get("time") or written_at(obj)
-        when = f"{short_duration(now - parse_time(moment))} ago" if moment else ""
+        timestamp = version.get("time") or get_write_time(obj)
+        age_text = f"{short_duration(now - parse_time(timestamp))} ago" if timestamp else ""
         author = version["by"].rpartition("/")[2] or "unknown"
-        yield f"revision {version['revision']}  {when}  {'deleted ' if deleted else ''}by {author}"
-        yield from (f"  {line}" for line in changed[:MAX_LINES])
-        if len(changed) > MAX_LINES:
-            yield f"  and {len(changed) - MAX_LINES} more fields"
+        yield f"revision {version['revision']}  {age_text}  {'deleted ' if deleted else ''}by {author}"
+        yield from (f"  {line}" for line in changed[:MAX_FIELDS_PER_CHANGE])
+        if len(changed) > MAX_FIELDS_PER_CHANGE:
+            yield f"  and {len(changed) - MAX_FIELDS_PER_CHANGE} more fields"
 
 
-def written_at(obj: Object) -> str:
+def get_write_time(obj: Object) -> str:
     """When this version was written, from the records of server-side apply."""
     meta = obj["metadata"]
     times: list[str] = [entry["time"] for entry in meta.get("managedFields") or () if entry.get("time")]

@@ -8,7 +8,7 @@ from typing import Any
 
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.session import Session
+from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.terminal import CommandError
 
 Object = dict[str, Any]
@@ -21,42 +21,42 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("-l", "--selector", default="", metavar="LABELS")
     parser.add_argument("--all", action="store_true", help="every object of the type in the namespace")
     parser.add_argument("--dry-run", choices=("none", "server"), default="none")
-    sessions.arguments(parser)
+    sessions.add_cluster_arguments(parser)
 
 
-def split(arguments: Sequence[str]) -> tuple[list[str], dict[str, str | None]]:
+def split_targets_and_changes(arguments: Sequence[str]) -> tuple[list[str], dict[str, str | None]]:
     """Split the arguments into objects and changes; a value of None removes the key. Raises ``CommandError``."""
-    named: list[str] = []
+    targets: list[str] = []
     changes: dict[str, str | None] = {}
-    for word in arguments:
-        key, equals, value = word.partition("=")
+    for argument in arguments:
+        key, equals, value = argument.partition("=")
         if equals:
             changes[key] = value
-        elif word.endswith("-") and named:
-            changes[word[:-1]] = None
+        elif argument.endswith("-") and targets:
+            changes[argument[:-1]] = None
         elif changes:
-            raise CommandError(f"expected key=value or key-, found {word!r}", code=2)
+            raise CommandError(f"expected key=value or key-, found {argument!r}", code=2)
         else:
-            named.append(word)
-    return named, changes
+            targets.append(argument)
+    return targets, changes
 
 
-def refused(current: dict[str, str], changes: dict[str, str | None]) -> list[str]:
+def find_conflicting_keys(current: dict[str, str], changes: dict[str, str | None]) -> list[str]:
     """Keys that already have a different value."""
     return [key for key, value in changes.items() if value is not None and current.get(key, value) != value]
 
 
-def run(options: argparse.Namespace, field: str, done: str) -> int:
-    named, changes = split(options.words)
+def update_metadata_map(options: argparse.Namespace, field: str, verb: str) -> int:
+    targets, changes = split_targets_and_changes(options.words)
     if not changes and not options.list:
         raise CommandError("no change given; key=value sets, key- removes", code=2)
-    with Session.begin(options) as session:
-        for resource, namespace, name in words.objects(session, named, options.selector, options.all):
-            title = resource.title(name)
+    with CommandSession.from_options(options) as session:
+        for resource, namespace, name in words.select_objects(session, targets, options.selector, options.all):
+            title = resource.format_name(name)
             current = session.get(resource, name, namespace)["metadata"].get(field) or {}
-            if not options.overwrite and (keys := refused(current, changes)):
-                held = ", ".join(f"{key}={current[key]}" for key in keys)
-                raise CommandError(f"{title} has {held} already; --overwrite changes it")
+            if not options.overwrite and (keys := find_conflicting_keys(current, changes)):
+                existing = ", ".join(f"{key}={current[key]}" for key in keys)
+                raise CommandError(f"{title} has {existing} already; --overwrite changes it")
             result = current
             if changes:
                 dry = options.dry_run == "server"
@@ -65,7 +65,7 @@ def run(options: argparse.Namespace, field: str, done: str) -> int:
                 )
                 result = patched["metadata"].get(field) or {}
                 if not options.list:
-                    print(f"{title} {done}" if result != current else f"{title} not changed")
+                    print(f"{title} {verb}" if result != current else f"{title} not changed")
             if options.list:
                 for key, value in sorted(result.items()):
                     print(f"{key}={value}")

@@ -7,12 +7,12 @@ from collections.abc import Sequence
 from orchestrator.cli.terminal import CommandError
 
 
-def parse(words: Sequence[str]) -> dict[str, str]:
-    """Raises ``CommandError`` for an argument without a key or ``=``."""
-    found = {}
-    for word in words:
-        key, equals, value = word.partition("=")
+def parse_pairs(args: Sequence[str]) -> dict[str, str]:
+    """Parse ``key=value`` arguments into a dict. Raises ``CommandError`` for an argument without a key or ``=``."""
+    values = {}
+    for arg in args:
+        key, equals, value = arg.partition("=")
         if not equals or not key:
-            raise CommandError(f"expected key=value, found {word!r}", code=2)
-        found[key] = value
-    return found
+            raise CommandError(f"expected key=value, found {arg!r}", code=2)
+        values[key] = value
+    return values

@@ -6,11 +6,11 @@ import argparse
 from typing import Any
 
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.durations import seconds
-from orchestrator.cli.remote.session import Session
+from orchestrator.cli.remote.durations import parse_duration_argument
+from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.terminal import CommandError
 from orchestrator.cli.verb import create_objects, pairs
-from orchestrator.cli.verb.foreground import accompany, remove
+from orchestrator.cli.verb.foreground import attach_until_exit, delete_pod
 
 Object = dict[str, Any]
 
@@ -31,7 +31,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--rm", action="store_true", help="delete the pod when its program has ended")
     parser.add_argument(
         "--pod-running-timeout",
-        type=seconds,
+        type=parse_duration_argument,
         default=60.0,
         metavar="DURATION",
         help="how long the pod may take to run (default 1m)",
@@ -43,47 +43,49 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         action="store_true",
         help="the words after -- are the command, not arguments of the image's command",
     )
-    create_objects.arguments(parser)
-    sessions.arguments(parser)
+    create_objects.add_creation_arguments(parser)
+    sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
     if options.expose and not options.port:
         raise CommandError("--expose needs --port", code=2)
-    if options.rm and not in_foreground(options):
+    if options.rm and not is_foreground(options):
         raise CommandError("--rm needs -i, -t or --attach", code=2)
-    if in_foreground(options) and (options.output or options.dry_run != "none"):
+    if is_foreground(options) and (options.output or options.dry_run != "none"):
         raise CommandError("-i, -t and --attach run the pod: leave out --dry-run and -o", code=2)
-    made = [pod(options)]
+    objects = [build_pod(options)]
     if options.expose:
-        made.insert(0, service(options, made[0]["metadata"]["labels"]))
-    with Session.begin(options) as session:
-        if in_foreground(options):
-            return stay(session, made, options)
-        return create_objects.make(session, made, options)
+        objects.insert(0, build_service(options, objects[0]["metadata"]["labels"]))
+    with CommandSession.from_options(options) as session:
+        if is_foreground(options):
+            return run_in_foreground(session, objects, options)
+        return create_objects.create_and_print(session, objects, options)
 
 
-def in_foreground(options: argparse.Namespace) -> bool:
+def is_foreground(options: argparse.Namespace) -> bool:
     return bool(options.stdin or options.tty or options.attach)
 
 
-def stay(session: Session, objects: list[Object], options: argparse.Namespace) -> int:
+def run_in_foreground(session: CommandSession, objects: list[Object], options: argparse.Namespace) -> int:
     """Create the objects and connect to the pod, which is the last one. Returns the exit code of its program."""
     for obj in objects:
-        made = session.create(session.discovery.find_kind("v1", obj["kind"]), obj)
+        created = session.create(session.discovery.find_kind("v1", obj["kind"]), obj)
     try:
-        return accompany(session, made, stdin=options.stdin, tty=options.tty, seconds=options.pod_running_timeout)
+        return attach_until_exit(
+            session, created, stdin=options.stdin, tty=options.tty, seconds=options.pod_running_timeout
+        )
     finally:
         if options.rm:
-            remove(session, made)
+            delete_pod(session, created)
 
 
-def pod(options: argparse.Namespace) -> Object:
+def build_pod(options: argparse.Namespace) -> Object:
     container: Object = {"name": options.name, "image": options.image}
     if options.after:
         container["command" if options.as_command else "args"] = list(options.after)
     if options.env:
-        container["env"] = [{"name": key, "value": value} for key, value in pairs.parse(options.env).items()]
+        container["env"] = [{"name": key, "value": value} for key, value in pairs.parse_pairs(options.env).items()]
     if options.port:
         container["ports"] = [{"containerPort": options.port}]
     if options.stdin:
@@ -92,20 +94,20 @@ def pod(options: argparse.Namespace) -> Object:
         container["tty"] = True
     if options.image_pull_policy:
         container["imagePullPolicy"] = options.image_pull_policy
-    labels = pairs.parse(options.labels.split(",")) if options.labels else {"run": options.name}
+    labels = pairs.parse_pairs(options.labels.split(",")) if options.labels else {"run": options.name}
     return {
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": {"name": options.name, "labels": labels},
-        "spec": {"containers": [container], "restartPolicy": restart_policy(options)},
+        "spec": {"containers": [container], "restartPolicy": choose_restart_policy(options)},
     }
 
 
-def restart_policy(options: argparse.Namespace) -> str:
-    return options.restart or ("Never" if in_foreground(options) else "Always")
+def choose_restart_policy(options: argparse.Namespace) -> str:
+    return options.restart or ("Never" if is_foreground(options) else "Always")
 
 
-def service(options: argparse.Namespace, labels: Object) -> Object:
+def build_service(options: argparse.Namespace, labels: Object) -> Object:
     return {
         "apiVersion": "v1",
         "kind": "Service",

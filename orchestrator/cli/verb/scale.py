@@ -6,7 +6,7 @@ import argparse
 
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.session import Session
+from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.terminal import CommandError
 
 
@@ -17,24 +17,26 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("-l", "--selector", default="", metavar="LABELS")
     parser.add_argument("--all", action="store_true")
     parser.add_argument("--dry-run", choices=("none", "server"), default="none")
-    sessions.arguments(parser)
+    sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
     if options.replicas < 0:
         raise CommandError(f"--replicas: expected 0 or more, found {options.replicas}", code=2)
-    with Session.begin(options) as session:
-        for resource, namespace, name in words.objects(session, options.what, options.selector, options.all):
+    with CommandSession.from_options(options) as session:
+        for resource, namespace, name in words.select_objects(session, options.what, options.selector, options.all):
             if "scale" not in resource.subresources:
-                raise CommandError(f"{resource.title(name)} has no replicas to scale")
+                raise CommandError(f"{resource.format_name(name)} has no replicas to scale")
             if options.current_replicas >= 0:
-                now = session.connection.get(resource.path(namespace, name, "scale"))["spec"].get("replicas", 0)
-                if now != options.current_replicas:
-                    expected = f"expected {options.current_replicas} replicas, found {now}"
-                    raise CommandError(f"{resource.title(name)}: {expected}; nothing was changed")
+                current = session.connection.get(resource.build_path(namespace, name, "scale"))["spec"].get(
+                    "replicas", 0
+                )
+                if current != options.current_replicas:
+                    expected = f"expected {options.current_replicas} replicas, found {current}"
+                    raise CommandError(f"{resource.format_name(name)}: {expected}; nothing was changed")
             body = {"spec": {"replicas": options.replicas}}
             session.patch(
                 resource, name, body, namespace=namespace, subresource="scale", dry_run=options.dry_run == "server"
             )
-            print(f"{resource.title(name)} scaled")
+            print(f"{resource.format_name(name)} scaled")
     return 0

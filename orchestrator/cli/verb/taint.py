@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.session import Session
+from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.terminal import CommandError
 
 Object = dict[str, Any]
@@ -19,20 +19,22 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--overwrite", action="store_true", help="allow changing the value of an existing taint")
     parser.add_argument("-l", "--selector", default="", metavar="LABELS")
     parser.add_argument("--all", action="store_true", help="all nodes")
-    sessions.arguments(parser)
+    sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    named, changes = split(options.words)
-    with Session.begin(options) as session:
-        resource = session.find("nodes")
-        if not named:
+    node_names, changes = split_nodes_and_taints(options.words)
+    with CommandSession.from_options(options) as session:
+        resource = session.find_resource("nodes")
+        if not node_names:
             if not options.all and not options.selector:
                 raise CommandError("which nodes? give names, -l SELECTOR or --all", code=2)
-            named = [item["metadata"]["name"] for item in session.list(resource, labels=options.selector)]
-        for name in named:
+            node_names = [item["metadata"]["name"] for item in session.list(resource, labels=options.selector)]
+        for name in node_names:
             node = session.get(resource, name)
-            taints = changed(f"node/{name}", node["spec"].get("taints") or [], changes, overwrite=options.overwrite)
+            taints = apply_taint_changes(
+                f"node/{name}", node["spec"].get("taints") or [], changes, overwrite=options.overwrite
+            )
             revision = node["metadata"]["resourceVersion"]
             session.patch(
                 resource, name, {"metadata": {"resourceVersion": revision}, "spec": {"taints": taints or None}}
@@ -41,23 +43,23 @@ def run(options: argparse.Namespace) -> int:
     return 0
 
 
-def split(words: Sequence[str]) -> tuple[list[str], list[tuple[Object, bool]]]:
+def split_nodes_and_taints(args: Sequence[str]) -> tuple[list[str], list[tuple[Object, bool]]]:
     """Split the arguments into node names and changes. A change is a taint and whether to remove it."""
-    named: list[str] = []
+    node_names: list[str] = []
     changes: list[tuple[Object, bool]] = []
-    for word in words:
-        if word in ("node", "nodes", "no") and not named:
+    for arg in args:
+        if arg in ("node", "nodes", "no") and not node_names:
             continue
-        if ":" not in word and not word.endswith("-"):
-            named.append(word.removeprefix("node/"))
+        if ":" not in arg and not arg.endswith("-"):
+            node_names.append(arg.removeprefix("node/"))
             continue
-        changes.append((parse(word.removesuffix("-")), word.endswith("-")))
+        changes.append((parse_taint(arg.removesuffix("-")), arg.endswith("-")))
     if not changes:
         raise CommandError("no taint given; key=value:NoSchedule sets, key:NoSchedule- removes", code=2)
-    return named, changes
+    return node_names, changes
 
 
-def parse(text: str) -> Object:
+def parse_taint(text: str) -> Object:
     label, colon, effect = text.partition(":")
     key, _, value = label.partition("=")
     if colon and effect not in EFFECTS:
@@ -65,7 +67,7 @@ def parse(text: str) -> Object:
     return {"key": key, **({"value": value} if value else {}), **({"effect": effect} if effect else {})}
 
 
-def changed(
+def apply_taint_changes(
     title: str, current: Sequence[Object], changes: Sequence[tuple[Object, bool]], *, overwrite: bool
 ) -> list[Object]:
     """The resulting taints.
@@ -75,15 +77,19 @@ def changed(
     taints = list(current)
     for taint, remove in changes:
         effect = taint.get("effect")
-        same = [held for held in taints if held["key"] == taint["key"] and effect in (None, held.get("effect"))]
+        matching = [
+            existing
+            for existing in taints
+            if existing["key"] == taint["key"] and effect in (None, existing.get("effect"))
+        ]
         if remove:
-            if not same:
+            if not matching:
                 raise CommandError(f"{title} has no taint {taint['key']}" + (f":{effect}" if effect else ""))
         elif not effect:
             raise CommandError(f"taint {taint['key']!r} has no effect; write {taint['key']}:NoSchedule", code=2)
-        elif same and same[0].get("value") != taint.get("value") and not overwrite:
+        elif matching and matching[0].get("value") != taint.get("value") and not overwrite:
             raise CommandError(f"{title} has taint {taint['key']}:{effect} already; --overwrite changes it")
-        taints = [held for held in taints if held not in same]
+        taints = [existing for existing in taints if existing not in matching]
         if not remove:
             taints.append(taint)
     return taints

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import argparse
 
-from orchestrator.cli.remote.session import Session
+from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.verb.cordon import arguments as arguments
-from orchestrator.cli.verb.cordon import mark, names
+from orchestrator.cli.verb.cordon import select_node_names, set_unschedulable
 
 
 def run(options: argparse.Namespace) -> int:
-    with Session.begin(options) as session:
-        for name in names(session, options):
-            mark(session, name, unschedulable=False)
+    with CommandSession.from_options(options) as session:
+        for name in select_node_names(session, options):
+            set_unschedulable(session, name, unschedulable=False)
     return 0

@@ -7,9 +7,9 @@ from typing import Any
 
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.session import Session
+from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.terminal import CommandError
-from orchestrator.cli.verb.history import read
+from orchestrator.cli.verb.history import fetch_history
 
 Object = dict[str, Any]
 SET_BY_SERVER = (
@@ -30,29 +30,31 @@ SET_BY_SERVER = (
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("what", nargs="+", help="deployment/web · configmap settings")
     parser.add_argument("--dry-run", action="store_true", help="let the server check the object without creating it")
-    sessions.arguments(parser)
+    sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    with Session.begin(options) as session:
-        resource, name = words.one(session, options.what)
-        title = resource.title(name)
-        found = read(session, resource, name, 1)
-        if found["exists"]:
+    with CommandSession.from_options(options) as session:
+        resource, name = words.select_one_object(session, options.what)
+        title = resource.format_name(name)
+        history = fetch_history(session, resource, name, 1)
+        if history["exists"]:
             raise CommandError(f"{title} exists; `podium history {title}` shows what it was")
-        if not found["versions"]:
+        if not history["versions"]:
             raise CommandError(f"{title} is unknown, or was deleted before the recorded history")
-        session.create(resource, again(found["versions"][-1]["object"]), dry_run=options.dry_run)
+        session.create(resource, build_recreatable_copy(history["versions"][-1]["object"]), dry_run=options.dry_run)
         print(f"{title} created again{' (dry run)' if options.dry_run else ''}")
     return 0
 
 
-def again(obj: Object) -> Object:
+def build_recreatable_copy(obj: Object) -> Object:
     """A new object like ``obj``: without status, and without addresses that the server may have given to others."""
     metadata = {name: value for name, value in obj["metadata"].items() if name not in SET_BY_SERVER}
-    made = {name: value for name, value in obj.items() if name != "status"} | {"metadata": metadata}
+    manifest = {name: value for name, value in obj.items() if name != "status"} | {"metadata": metadata}
     if obj["kind"] == "Service" and obj["spec"].get("clusterIP") != "None":
-        made["spec"] = {name: value for name, value in obj["spec"].items() if name not in ("clusterIP", "clusterIPs")}
+        manifest["spec"] = {
+            name: value for name, value in obj["spec"].items() if name not in ("clusterIP", "clusterIPs")
+        }
     if obj["kind"] == "Pod":
-        made["spec"] = {name: value for name, value in obj["spec"].items() if name != "nodeName"}
-    return made
+        manifest["spec"] = {name: value for name, value in obj["spec"].items() if name != "nodeName"}
+    return manifest

@@ -9,16 +9,16 @@ from typing import Any
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError, Query
-from orchestrator.cli.remote.resource import Resource
-from orchestrator.cli.remote.session import Session
+from orchestrator.cli.remote.resource import DiscoveredResource
+from orchestrator.cli.remote.session import CommandSession
 from orchestrator.client.kinds import PODS, Kind
-from orchestrator.why.answer import explain
-from orchestrator.why.report import lines
-from orchestrator.why.search import Lacks, Read, ReadLog, ReadPast, Reason, Wanted
-from orchestrator.why.search import run as search
+from orchestrator.why.answer import explain_object
+from orchestrator.why.report import format_chain
+from orchestrator.why.search import CheckMissing, ReadLog, ReadObjects, ReadQuery, ReadVersions, Reason
+from orchestrator.why.search import run_search as search
 
-HISTORY = "/podium/v1/history"
-CHAIN = "/podium/v1/chain"
+HISTORY_PATH = "/podium/v1/history"
+CHAIN_PATH = "/podium/v1/chain"
 NO_CHAIN: dict[str, Any] = {"steps": [], "placement": None}
 LOG_LINES, LOG_BYTES = 30, 16_384
 """How much of a log's tail is searched for the cause of a crash."""
@@ -28,80 +28,85 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("what", nargs="+", help="pod/web-1 · deployment web")
     parser.add_argument("--json", action="store_true", help="print the same as JSON")
     parser.add_argument("--short", action="store_true", help="print only the root cause and the next step")
-    sessions.arguments(parser)
+    sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    with Session.begin(options) as session:
-        resource, name = words.one(session, options.what)
+    with CommandSession.from_options(options) as session:
+        resource, name = words.select_one_object(session, options.what)
         kind = Kind(resource.group, resource.version, resource.resource, resource.kind, resource.namespaced)
-        place = session.place(resource)
-        found = search(explain(kind, name, place), lambda wanted: _read(session, wanted))
+        namespace = session.resolve_namespace(resource)
+        root_cause = search(explain_object(kind, name, namespace), lambda request: _perform_read(session, request))
         if not options.json:
-            print(f"{resource.title(name)} is as it should be" if found is None else found.line, flush=True)
-        told = NO_CHAIN if options.short else _chain(session, resource.path(place, name))
+            print(
+                f"{resource.format_name(name)} is as it should be" if root_cause is None else root_cause.line,
+                flush=True,
+            )
+        cause_chain = NO_CHAIN if options.short else _fetch_cause_chain(session, resource.build_path(namespace, name))
         if options.json:
-            shown = found or Reason("")
-            print(json.dumps({"sentence": shown.sentence, "next": shown.next, "path": list(shown.path), **told}))
+            reason = root_cause or Reason("")
+            print(
+                json.dumps({"sentence": reason.sentence, "next": reason.next, "path": list(reason.path), **cause_chain})
+            )
             return 0
-        if found is not None and len(found.path) > 1 and not options.short:
-            print(f"found by way of {' -> '.join(found.path)}")
-        for line in lines(told, session.now):
+        if root_cause is not None and len(root_cause.path) > 1 and not options.short:
+            print(f"found by way of {' -> '.join(root_cause.path)}")
+        for line in format_chain(cause_chain, session.now):
             print(line)
     return 0
 
 
-def _chain(session: Session, path: str) -> dict[str, Any]:
+def _fetch_cause_chain(session: CommandSession, path: str) -> dict[str, Any]:
     """Fetch the chain of causes of an object; ``NO_CHAIN`` if access is denied or the server is not Podium."""
     try:
-        found: dict[str, Any] = session.connection.get(CHAIN, {"path": path})
+        cause_chain: dict[str, Any] = session.connection.get(CHAIN_PATH, {"path": path})
     except ApiError as error:
         if error.code not in (403, 404):
             raise
         return NO_CHAIN
-    return found
+    return cause_chain
 
 
-def _read(session: Session, wanted: Wanted) -> Any:
+def _perform_read(session: CommandSession, request: ReadQuery) -> Any:
     """Perform one read of a diagnosis. The result is empty if access is denied or the server lacks the data."""
     try:
-        match wanted:
-            case Read():
-                resource = _resource(wanted.kind)
-                if wanted.name:
-                    return session.get(resource, wanted.name, wanted.namespace)
-                return session.list(resource, wanted.namespace, labels=wanted.labels, fields=wanted.fields)
-            case Lacks():
-                session.get(_resource(wanted.kind), wanted.name, wanted.namespace)
+        match request:
+            case ReadObjects():
+                resource = _kind_to_resource(request.kind)
+                if request.name:
+                    return session.get(resource, request.name, request.namespace)
+                return session.list(resource, request.namespace, labels=request.labels, fields=request.fields)
+            case CheckMissing():
+                session.get(_kind_to_resource(request.kind), request.name, request.namespace)
                 return False
-            case ReadPast():
-                path = _resource(wanted.kind).path(wanted.namespace, wanted.name)
-                return session.connection.get(HISTORY, {"path": path, "limit": wanted.limit})["versions"]
+            case ReadVersions():
+                path = _kind_to_resource(request.kind).build_path(request.namespace, request.name)
+                return session.connection.get(HISTORY_PATH, {"path": path, "limit": request.limit})["versions"]
             case ReadLog():
-                return _log(session, wanted)
+                return _fetch_log_tail(session, request)
     except ApiError as error:
         if error.code not in (400, 403, 404, 500):
             raise
-        return error.code == 404 if isinstance(wanted, Lacks) else _nothing(wanted)
+        return error.code == 404 if isinstance(request, CheckMissing) else _get_empty_result(request)
 
 
-def _nothing(wanted: Wanted) -> Any:
-    if isinstance(wanted, ReadLog):
+def _get_empty_result(request: ReadQuery) -> Any:
+    if isinstance(request, ReadLog):
         return ""
-    return None if isinstance(wanted, Read) and wanted.name else []
+    return None if isinstance(request, ReadObjects) and request.name else []
 
 
-def _log(session: Session, wanted: ReadLog) -> str:
-    path = _resource(PODS).path(wanted.namespace, wanted.pod) + "/log"
+def _fetch_log_tail(session: CommandSession, request: ReadLog) -> str:
+    path = _kind_to_resource(PODS).build_path(request.namespace, request.pod) + "/log"
     query: Query = {
-        "container": wanted.container,
+        "container": request.container,
         "tailLines": LOG_LINES,
         "limitBytes": LOG_BYTES,
-        "previous": wanted.previous,
+        "previous": request.previous,
     }
-    with session.connection.open(path, query, accept="*/*") as answer:
-        return answer.read().decode(errors="replace")
+    with session.connection.open_stream(path, query, accept="*/*") as response:
+        return response.read().decode(errors="replace")
 
 
-def _resource(kind: Kind) -> Resource:
-    return Resource(kind.group, kind.version, kind.resource, "", kind.kind, kind.namespaced)
+def _kind_to_resource(kind: Kind) -> DiscoveredResource:
+    return DiscoveredResource(kind.group, kind.version, kind.resource, "", kind.kind, kind.namespaced)

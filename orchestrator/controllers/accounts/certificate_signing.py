@@ -19,7 +19,7 @@ from orchestrator.client.requests import delete, update, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.controllers.machinery.keys import Watched, own_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, refusals, requeue_after, retry
+from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 
 DECIDED_SECONDS = 3600.0
 """A request is deleted this long after it was signed, denied or failed, as upstream."""
@@ -28,50 +28,52 @@ PENDING_SECONDS = 86400.0
 
 PERMISSION_SECONDS = 60.0
 """Interval between checks of a requestor's permission for automatic approval, which may be granted later."""
-APPROVED = (("nodeclient", "Auto approving kubelet client certificate after SubjectAccessReview."),)
+AUTO_APPROVALS = (("nodeclient", "Auto approving kubelet client certificate after SubjectAccessReview."),)
 """Pairs of a subresource and an approval message. A requestor with permission for the subresource gets a certificate
 request for any kubelet approved automatically."""
-SELF_APPROVED = (
+SELF_AUTO_APPROVALS = (
     ("selfnodeclient", "Auto approving self kubelet client certificate after SubjectAccessReview."),
-    *APPROVED,
+    *AUTO_APPROVALS,
 )
-"""Like ``APPROVED``, for a kubelet that renews its own certificate."""
+"""Like ``AUTO_APPROVALS``, for a kubelet that renews its own certificate."""
 
-Sign = Callable[[Object, float], bytes | None]
+SignFunction = Callable[[Object, float], bytes | None]
 """Takes a request's spec and the time, and returns a certificate (PEM), or None if another signer is responsible.
 Raises ValueError."""
 
 
-def ends_at(request: View) -> float:
+def compute_deletion_time(request: View) -> float:
     """Pure: when the request is to be deleted (Unix seconds)."""
-    decided = [one for one in request.status.get("conditions") or () if one.get("status") == "True"]
-    final = [one for one in decided if one["type"] != "Approved" or request.status.get("certificate")]
+    decided = [condition for condition in request.status.get("conditions") or () if condition.get("status") == "True"]
+    final = [condition for condition in decided if condition["type"] != "Approved" or request.status.get("certificate")]
     if final:
-        return min(parse_time(one["lastUpdateTime"]) for one in final) + DECIDED_SECONDS
+        return min(parse_time(condition["lastUpdateTime"]) for condition in final) + DECIDED_SECONDS
     return parse_time(request.metadata["creationTimestamp"]) + PENDING_SECONDS
 
 
-def is_waiting(request: View) -> bool:
+def needs_signing(request: View) -> bool:
     """Pure: whether the request is approved and has no certificate yet."""
-    held = request.status.get("conditions") or ()
+    request_conditions = request.status.get("conditions") or ()
     return (
-        conditions.is_true(held, "Approved")
-        and not conditions.is_true(held, "Failed")
+        conditions.is_true(request_conditions, "Approved")
+        and not conditions.is_true(request_conditions, "Failed")
         and not request.status.get("certificate")
     )
 
 
-KubeletOf = Callable[[Object], str]
+KubeletUserLookup = Callable[[Object], str]
 """Returns the user name of the kubelet for which a certificate is requested, given the request's spec; "" if it is not
 for a kubelet."""
 
 
 def is_undecided(request: View) -> bool:
     """Pure: whether nobody has approved or denied the request yet."""
-    return not any(one["type"] in ("Approved", "Denied", "Failed") for one in request.status.get("conditions") or ())
+    return not any(
+        condition["type"] in ("Approved", "Denied", "Failed") for condition in request.status.get("conditions") or ()
+    )
 
 
-def approval(message: str) -> Object:
+def build_approved_condition(message: str) -> Object:
     """The ``Approved`` condition of a request that this controller approves automatically."""
     return {"type": "Approved", "status": "True", "reason": "AutoApproved", "message": message}
 
@@ -84,7 +86,7 @@ class CertificateSigning(Controller, kind=CERTIFICATESIGNINGREQUESTS):
     """
 
     def __init__(
-        self, *args: Any, sign: Sign | None = None, kubelet_of: KubeletOf | None = None, **options: Any
+        self, *args: Any, sign: SignFunction | None = None, kubelet_of: KubeletUserLookup | None = None, **options: Any
     ) -> None:
         super().__init__(*args, **options)
         self._sign = sign
@@ -97,47 +99,47 @@ class CertificateSigning(Controller, kind=CERTIFICATESIGNINGREQUESTS):
         request = self.cache(CERTIFICATESIGNINGREQUESTS).get_key(key)
         if request is None or request.deleting:
             return DONE
-        left = ends_at(request) - self.now()
-        if left <= 0:
-            return await self._write(key, delete(CERTIFICATESIGNINGREQUESTS, key, uid=request.uid))
+        remaining = compute_deletion_time(request) - self.now()
+        if remaining <= 0:
+            return await self._write_or_retry(key, delete(CERTIFICATESIGNINGREQUESTS, key, uid=request.uid))
         kubelet = self._kubelet_of(request.spec) if self._kubelet_of and is_undecided(request) else ""
         if kubelet:
-            message = await self._permitted(request.spec, kubelet)
+            message = await self._review_auto_approval(request.spec, kubelet)
             if not message:
-                return requeue_after(min(left, PERMISSION_SECONDS))
+                return requeue_after(min(remaining, PERMISSION_SECONDS))
             approved = request.encoded.decode()
-            approved["status"] = {**request.status, "conditions": [approval(message)]}
-            return await self._write(key, update(CERTIFICATESIGNINGREQUESTS, approved, subresource="approval"))
-        status = self._signed(request) if is_waiting(request) else None
+            approved["status"] = {**request.status, "conditions": [build_approved_condition(message)]}
+            return await self._write_or_retry(key, update(CERTIFICATESIGNINGREQUESTS, approved, subresource="approval"))
+        status = self._build_signed_status(request) if needs_signing(request) else None
         if status is None:
-            return requeue_after(left)
-        return await self._write(key, update_status(CERTIFICATESIGNINGREQUESTS, request, status))
+            return requeue_after(remaining)
+        return await self._write_or_retry(key, update_status(CERTIFICATESIGNINGREQUESTS, request, status))
 
-    async def _permitted(self, spec: Object, kubelet: str) -> str:
+    async def _review_auto_approval(self, spec: Object, kubelet: str) -> str:
         """Why the requestor may have a certificate for ``kubelet``; "" if it may not."""
-        who = {"user": spec.get("username"), "groups": spec.get("groups"), "uid": spec.get("uid")}
-        who = {key: value for key, value in who.items() if value}
-        for subresource, message in SELF_APPROVED if spec.get("username") == kubelet else APPROVED:
-            asked = {"group": CERTIFICATESIGNINGREQUESTS.group, "version": "*", "verb": "create"}
-            asked |= {"resource": CERTIFICATESIGNINGREQUESTS.resource, "subresource": subresource}
-            review = {"spec": {**who, "extra": spec.get("extra") or {}, "resourceAttributes": asked}}
+        requestor = {"user": spec.get("username"), "groups": spec.get("groups"), "uid": spec.get("uid")}
+        requestor = {key: value for key, value in requestor.items() if value}
+        for subresource, message in SELF_AUTO_APPROVALS if spec.get("username") == kubelet else AUTO_APPROVALS:
+            attributes = {"group": CERTIFICATESIGNINGREQUESTS.group, "version": "*", "verb": "create"}
+            attributes |= {"resource": CERTIFICATESIGNINGREQUESTS.resource, "subresource": subresource}
+            review = {"spec": {**requestor, "extra": spec.get("extra") or {}, "resourceAttributes": attributes}}
             if (await self.client.create(SUBJECTACCESSREVIEWS, review))["status"]["allowed"]:
                 return message
         return ""
 
-    def _signed(self, request: View) -> Object | None:
+    def _build_signed_status(self, request: View) -> Object | None:
         """The request's status with the certificate or a ``Failed`` condition; None if it is not signed here."""
         if self._sign is None:
             return None
         try:
             certificate = self._sign(request.spec, self.now())
-        except ValueError as wrong:
-            failed = conditions.make("Failed", True, "SignerValidationFailure", str(wrong), self.now())
+        except ValueError as error:
+            failed = conditions.make("Failed", True, "SignerValidationFailure", str(error), self.now())
             return {**request.status, "conditions": [*request.status["conditions"], failed]}
         if certificate is None:
             return None
         return {**request.status, "certificate": base64.b64encode(certificate).decode()}
 
-    async def _write(self, key: str, request: Request) -> Outcome:
-        refused = refusals(await self.write(key, CERTIFICATESIGNINGREQUESTS, [request]))
-        return retry(refused[0][2]) if refused and refused[0][1] != "NotFound" else DONE
+    async def _write_or_retry(self, key: str, request: Request) -> Outcome:
+        failures = list_failed_writes(await self.write(key, CERTIFICATESIGNINGREQUESTS, [request]))
+        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE

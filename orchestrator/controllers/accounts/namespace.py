@@ -18,20 +18,20 @@ from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.cache import Index
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, EVENTS, NAMESPACES, PODS, Kind
 from orchestrator.client.requests import update, update_status
-from orchestrator.client.served import defined, served
+from orchestrator.client.served import list_built_in_kinds, list_custom_kinds
 from orchestrator.client.view import View, decode_metadata
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.controllers.machinery.keys import Watched, own_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, refusals, requeue_after, retry
+from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 
-AGAIN_SECONDS = 0.25
+MIN_RECHECK_SECONDS = 0.25
 """Delay before the remaining content is deleted and counted again."""
-AGAIN_MAX_SECONDS = 5.0
+MAX_RECHECK_SECONDS = 5.0
 """The longest delay between two deletion passes. The delay grows while finalizers or pods hold the namespace."""
 FINALIZER = "kubernetes"
 
 
-class Remaining(msgspec.Struct, frozen=True):
+class RemainingContent(msgspec.Struct, frozen=True):
     """What remains in a namespace."""
 
     resources: dict[str, int]
@@ -44,61 +44,61 @@ class Remaining(msgspec.Struct, frozen=True):
         return not self.resources and not self.failures
 
 
-def status(namespace: View, left: Remaining, now: float) -> Object:
+def build_terminating_status(namespace: View, remaining: RemainingContent, now: float) -> Object:
     """Pure: the status with conditions that report the progress of the deletion."""
-    made = [
-        _condition(
+    desired = [
+        _make_condition(
             "NamespaceDeletionDiscoveryFailure", False, "ResourcesDiscovered", "All resources successfully discovered"
         ),
-        _condition(
+        _make_condition(
             "NamespaceDeletionGroupVersionParsingFailure",
             False,
             "ParsedGroupVersions",
             "All legacy kube types successfully parsed",
         ),
-        _content(left.failures),
-        _resources(left.resources),
-        _finalizers(left.finalizers),
+        _build_failure_condition(remaining.failures),
+        _build_resources_condition(remaining.resources),
+        _build_finalizers_condition(remaining.finalizers),
     ]
-    held = namespace.status.get("conditions") or []
-    for type, value, reason, message in made:
-        held = conditions.put(held, conditions.make(type, value, reason, message, now))
-    return {**namespace.status, "phase": "Terminating", "conditions": held}
+    current = namespace.status.get("conditions") or []
+    for condition_type, value, reason, message in desired:
+        current = conditions.put(current, conditions.make(condition_type, value, reason, message, now))
+    return {**namespace.status, "phase": "Terminating", "conditions": current}
 
 
-Condition = tuple[str, bool, str, str]
+ConditionFields = tuple[str, bool, str, str]
 
 
-def _condition(type: str, value: bool, reason: str, message: str) -> Condition:
-    return type, value, reason, message
+def _make_condition(condition_type: str, value: bool, reason: str, message: str) -> ConditionFields:
+    return condition_type, value, reason, message
 
 
-def _content(failures: Sequence[str]) -> Condition:
-    type = "NamespaceDeletionContentFailure"
+def _build_failure_condition(failures: Sequence[str]) -> ConditionFields:
+    condition_type = "NamespaceDeletionContentFailure"
     if failures:
         text = f"Failed to delete all resource types, {len(failures)} remaining: {', '.join(sorted(failures))}"
-        return type, True, "ContentDeletionFailed", text
-    return type, False, "ContentDeleted", "All content successfully deleted, may be waiting on finalization"
+        return condition_type, True, "ContentDeletionFailed", text
+    return condition_type, False, "ContentDeleted", "All content successfully deleted, may be waiting on finalization"
 
 
-def _resources(resources: dict[str, int]) -> Condition:
-    type = "NamespaceContentRemaining"
+def _build_resources_condition(resources: dict[str, int]) -> ConditionFields:
+    condition_type = "NamespaceContentRemaining"
     if not resources:
-        return type, False, "ContentRemoved", "All content successfully removed"
+        return condition_type, False, "ContentRemoved", "All content successfully removed"
     parts = [
         f"{label.partition('.')[0]}.{label.partition('.')[2]} has {n} resource instances"
         for label, n in sorted(resources.items())
     ]
-    return type, True, "SomeResourcesRemain", f"Some resources are remaining: {', '.join(parts)}"
+    return condition_type, True, "SomeResourcesRemain", f"Some resources are remaining: {', '.join(parts)}"
 
 
-def _finalizers(finalizers: dict[str, int]) -> Condition:
-    type = "NamespaceFinalizersRemaining"
+def _build_finalizers_condition(finalizers: dict[str, int]) -> ConditionFields:
+    condition_type = "NamespaceFinalizersRemaining"
     if not finalizers:
-        return type, False, "ContentHasNoFinalizers", "All content-preserving finalizers finished"
+        return condition_type, False, "ContentHasNoFinalizers", "All content-preserving finalizers finished"
     parts = [f"{name} in {n} resource instances" for name, n in sorted(finalizers.items())]
     return (
-        type,
+        condition_type,
         True,
         "SomeFinalizersRemain",
         f"Some content in the namespace has finalizers remaining: {', '.join(parts)}",
@@ -122,63 +122,67 @@ class Namespaces(Controller, kind=NAMESPACES):
             return DONE
         if FINALIZER not in (namespace.spec.get("finalizers") or ()):
             return DONE
-        left = await self._delete_content(key)
-        if left.empty:
-            return await self._finalize(key, namespace)
-        made = status(namespace, left, self.now())
-        if made != namespace.status:
-            refused = refusals(await self.write(key, NAMESPACES, [update_status(NAMESPACES, namespace, made)]))
-            if refused and refused[0][1] not in ("NotFound", "Conflict"):
-                return retry(refused[0][2])
-        if left.failures:
-            return retry(left.failures[0])
-        return requeue_after(self._delay(key))
+        remaining = await self._delete_content(key)
+        if remaining.empty:
+            return await self._remove_finalizer(key, namespace)
+        new_status = build_terminating_status(namespace, remaining, self.now())
+        if new_status != namespace.status:
+            failures = list_failed_writes(
+                await self.write(key, NAMESPACES, [update_status(NAMESPACES, namespace, new_status)])
+            )
+            if failures and failures[0][1] not in ("NotFound", "Conflict"):
+                return retry(failures[0][2])
+        if remaining.failures:
+            return retry(remaining.failures[0])
+        return requeue_after(self._compute_recheck_delay(key))
 
-    def _delay(self, key: str) -> float:
+    def _compute_recheck_delay(self, key: str) -> float:
         """The delay before the next deletion pass: a quarter of the deletion's duration so far, within fixed bounds."""
         namespace = self.cache(NAMESPACES).get_key(key)
-        since = (
+        condition = (
             conditions.find(namespace.status.get("conditions") or [], "NamespaceContentRemaining")
             if namespace
             else None
         )
-        if since is None or "lastTransitionTime" not in since:
-            return AGAIN_SECONDS
-        waited = self.now() - parse_time(since["lastTransitionTime"])
-        return min(max(AGAIN_SECONDS, waited / 4), AGAIN_MAX_SECONDS)
+        if condition is None or "lastTransitionTime" not in condition:
+            return MIN_RECHECK_SECONDS
+        waited = self.now() - parse_time(condition["lastTransitionTime"])
+        return min(max(MIN_RECHECK_SECONDS, waited / 4), MAX_RECHECK_SECONDS)
 
-    async def _delete_content(self, name: str) -> Remaining:
+    async def _delete_content(self, name: str) -> RemainingContent:
         """Delete the pods, then, once none is left, everything else. Returns what remains."""
-        left = Remaining({}, {}, [])
-        await self._delete_all(PODS, name, left)
-        if left.empty:
-            kinds = [*served(), EVENTS, *defined(self.cache(CUSTOMRESOURCEDEFINITIONS).list())]
+        remaining = RemainingContent({}, {}, [])
+        await self._delete_all_of_kind(PODS, name, remaining)
+        if remaining.empty:
+            kinds = [*list_built_in_kinds(), EVENTS, *list_custom_kinds(self.cache(CUSTOMRESOURCEDEFINITIONS).list())]
             for kind in kinds:
                 if kind.namespaced and kind != PODS:
-                    await self._delete_all(kind, name, left)
-        return left
+                    await self._delete_all_of_kind(kind, name, remaining)
+        return remaining
 
-    async def _delete_all(self, kind: Kind, namespace: str, left: Remaining) -> None:
+    async def _delete_all_of_kind(self, kind: Kind, namespace: str, remaining: RemainingContent) -> None:
         try:
             listing = await self.client.list(kind, namespace)
             if not listing.items:
                 return
             await self.client.delete_collection(kind, namespace, propagation="Background")
             listing = await self.client.list(kind, namespace)
-        except StatusError as refused:
-            if refused.code not in (404, 405):
-                left.failures.append(f"{kind.label}: {refused}")
+        except StatusError as error:
+            if error.code not in (404, 405):
+                remaining.failures.append(f"{kind.label}: {error}")
             return
         if listing.items:
-            left.resources[kind.label] = len(listing.items)
-            held = Counter(name for item in listing.items for name in decode_metadata(item.metadata).finalizers)
-            for name, count in held.items():
-                left.finalizers[name] = left.finalizers.get(name, 0) + count
+            remaining.resources[kind.label] = len(listing.items)
+            finalizer_counts = Counter(
+                name for item in listing.items for name in decode_metadata(item.metadata).finalizers
+            )
+            for name, count in finalizer_counts.items():
+                remaining.finalizers[name] = remaining.finalizers.get(name, 0) + count
 
-    async def _finalize(self, key: str, namespace: View) -> Outcome:
-        kept = [name for name in namespace.spec.get("finalizers") or () if name != FINALIZER]
+    async def _remove_finalizer(self, key: str, namespace: View) -> Outcome:
+        other_finalizers = [name for name in namespace.spec.get("finalizers") or () if name != FINALIZER]
         obj = namespace.object
-        obj["spec"] = {**obj.get("spec", {}), "finalizers": kept}
+        obj["spec"] = {**obj.get("spec", {}), "finalizers": other_finalizers}
         responses = await self.write(key, NAMESPACES, [update(NAMESPACES, obj, subresource="finalize")])
-        refused = refusals(responses)
-        return retry(refused[0][2]) if refused and refused[0][1] != "NotFound" else DONE
+        failures = list_failed_writes(responses)
+        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, ClassVar
 
-from orchestrator.api.quota_scopes import attributes_classes
+from orchestrator.api.quota_scopes import collect_attributes_classes
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.kinds import (
@@ -24,20 +24,20 @@ from orchestrator.client.kinds import (
     Kind,
 )
 from orchestrator.client.requests import update_status
-from orchestrator.client.served import served
-from orchestrator.client.subscription import KeysUnless
+from orchestrator.client.served import list_built_in_kinds
+from orchestrator.client.subscription import KeysUnlessIdle
 from orchestrator.client.view import View
-from orchestrator.controllers.accounts.quota_usage import resource_of, used
+from orchestrator.controllers.accounts.quota_usage import compute_usage, get_counted_resource
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.controllers.machinery.keys import Watched, own_keys
-from orchestrator.controllers.machinery.outcome import Outcome, refusals, requeue_after, retry
-from orchestrator.controllers.machinery.pods import pod
+from orchestrator.controllers.machinery.outcome import Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.machinery.pods import get_pod_info
 
 RESYNC_SECONDS = 300.0
 """Maximum time between two recounts of a quota."""
 SETTLE_SECONDS = 1.0
 """A write that admission charged for is committed within this time, or has failed."""
-COUNTABLE = (PODS, SERVICES, REPLICATIONCONTROLLERS, SECRETS, CONFIGMAPS, PERSISTENTVOLUMECLAIMS)
+COUNTED_KINDS = (PODS, SERVICES, REPLICATIONCONTROLLERS, SECRETS, CONFIGMAPS, PERSISTENTVOLUMECLAIMS)
 
 
 class ResourceQuotas(Controller, kind=RESOURCEQUOTAS):
@@ -48,25 +48,27 @@ class ResourceQuotas(Controller, kind=RESOURCEQUOTAS):
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
-        self._kinds = {kind.label: kind for kind in COUNTABLE}
+        self._kinds = {kind.label: kind for kind in COUNTED_KINDS}
         self._charged: dict[str, tuple[int, float]] = {}
         """For each quota's key: its last revision, and the monotonic time at which to bring the caches up to date (0:
         already done)."""
 
     def watches(self) -> list[Watched]:
-        counted = [Watched(kind, KeysUnless(self._no_quotas, self._gone_keys)) for kind in COUNTABLE]
-        return [Watched(RESOURCEQUOTAS, self._quota_keys, {"namespace": _namespace}), *counted]
+        counted = [
+            Watched(kind, KeysUnlessIdle(self._has_no_quotas, self._keys_for_freed_usage)) for kind in COUNTED_KINDS
+        ]
+        return [Watched(RESOURCEQUOTAS, self._keys_for_quota, {"namespace": _index_by_namespace}), *counted]
 
-    def _quota_keys(self, old: View | None, new: View | None) -> Iterable[str]:
+    def _keys_for_quota(self, old: View | None, new: View | None) -> Iterable[str]:
         return own_keys(old, new)
 
-    def _no_quotas(self) -> bool:
+    def _has_no_quotas(self) -> bool:
         return self.cache(RESOURCEQUOTAS).empty("namespace")
 
-    def _gone_keys(self, old: View | None, new: View | None) -> Iterable[str]:
+    def _keys_for_freed_usage(self, old: View | None, new: View | None) -> Iterable[str]:
         """A deleted object or a finished pod frees quota in its namespace, and so may a change of its spec."""
         quotas = self.cache(RESOURCEQUOTAS)
-        if old is None or (new is not None and not _freed(old, new)):
+        if old is None or (new is not None and not _may_free_quota(old, new)):
             return ()
         return [quota.key for quota in quotas.by_index("namespace", old.namespace)]
 
@@ -77,19 +79,21 @@ class ResourceQuotas(Controller, kind=RESOURCEQUOTAS):
             return Outcome()
         hard: Object = quota.spec.get("hard") or {}
         objects: dict[str, list[View]] = {}
-        for label in sorted({resource_of(name) for name in hard} - {""}):
-            objects[label] = await self._objects(label, quota.namespace)
-        status = {"hard": hard, "used": used(hard, objects, quota.spec)}
-        wait = await self._unsettled(key, quota.revision)
+        for label in sorted({get_counted_resource(name) for name in hard} - {""}):
+            objects[label] = await self._list_counted_objects(label, quota.namespace)
+        status = {"hard": hard, "used": compute_usage(hard, objects, quota.spec)}
+        wait = await self._seconds_until_settled(key, quota.revision)
         if wait and _lowers_usage(status["used"], quota.status.get("used") or {}):
             return requeue_after(wait)
         if status != quota.status:
-            refused = refusals(await self.write(key, RESOURCEQUOTAS, [update_status(RESOURCEQUOTAS, quota, status)]))
-            if refused and refused[0][1] != "NotFound":
-                return retry(refused[0][2])
+            failures = list_failed_writes(
+                await self.write(key, RESOURCEQUOTAS, [update_status(RESOURCEQUOTAS, quota, status)])
+            )
+            if failures and failures[0][1] != "NotFound":
+                return retry(failures[0][2])
         return requeue_after(wait or RESYNC_SECONDS)
 
-    async def _unsettled(self, key: str, revision: int) -> float:
+    async def _seconds_until_settled(self, key: str, revision: int) -> float:
         """Seconds until the caches contain every object that admission charged to the quota up to ``revision``; 0 if
         they already do."""
         now = self.context.clock.monotonic()
@@ -105,20 +109,25 @@ class ResourceQuotas(Controller, kind=RESOURCEQUOTAS):
             self._charged[key] = revision, 0.0
         return self.pace_seconds
 
-    async def _objects(self, label: str, namespace: str) -> list[View]:
+    async def _list_counted_objects(self, label: str, namespace: str) -> list[View]:
         kind = RESOURCEQUOTAS if label == RESOURCEQUOTAS.label else self._kinds.get(label)
         if kind is None:
-            kind = await self._follow(label)
+            kind = await self._watch_counted_kind(label)
             if kind is None:
                 return []
         return list(self.cache(kind).list(namespace))
 
-    async def _follow(self, label: str) -> Kind | None:
+    async def _watch_counted_kind(self, label: str) -> Kind | None:
         """Start watching another kind that a quota counts, such as ``count/deployments.apps``."""
-        kind = next((held for held in served() if held.label == label and held.namespaced), None)
+        kind = next(
+            (candidate for candidate in list_built_in_kinds() if candidate.label == label and candidate.namespaced),
+            None,
+        )
         if kind is not None:
             self._kinds[label] = kind
-            self.caches[label] = await self.informers.subscribe(kind, self.context.ref, self._gone_keys, tag=label)
+            self.caches[label] = await self.informers.subscribe(
+                kind, self.context.ref, self._keys_for_freed_usage, tag=label
+            )
             await self.informers.synced(kind)
         return kind
 
@@ -127,13 +136,13 @@ def _lowers_usage(counted: dict[str, str], charged: Object) -> bool:
     return any(Quantity.parse(value) < Quantity.parse(charged.get(name, "0")) for name, value in counted.items())
 
 
-def _namespace(view: View) -> Iterable[str]:
+def _index_by_namespace(view: View) -> Iterable[str]:
     return (view.namespace,)
 
 
-def _freed(old: View, new: View) -> bool:
+def _may_free_quota(old: View, new: View) -> bool:
     if new.rest.get("kind") == PODS.kind:
-        return (pod(new).finished and not pod(old).finished) or new.generation != old.generation
+        return (get_pod_info(new).finished and not get_pod_info(old).finished) or new.generation != old.generation
     if new.rest.get("kind") == PERSISTENTVOLUMECLAIMS.kind:
-        return attributes_classes(new.spec, new.status) != attributes_classes(old.spec, old.status)
+        return collect_attributes_classes(new.spec, new.status) != collect_attributes_classes(old.spec, old.status)
     return False

@@ -7,29 +7,33 @@ from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import CONFIGMAPS, NAMESPACES
-from orchestrator.client.protocol import Request, Want
+from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, patch
 from orchestrator.client.view import View
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.controllers.machinery.keys import Watched, own_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, refusals, retry
+from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, retry
 
-NAME = "kube-root-ca.crt"
-DESCRIPTION = "kubernetes.io/description"
-ABOUT = "The certificate authority of this cluster's API server as pods reach it (kubernetes.default.svc)."
+CONFIGMAP_NAME = "kube-root-ca.crt"
+DESCRIPTION_ANNOTATION = "kubernetes.io/description"
+DESCRIPTION_TEXT = "The certificate authority of this cluster's API server as pods reach it (kubernetes.default.svc)."
 
 
-def plan(namespace: str, held: View | None, certificate: str) -> Request | None:
-    """Pure: the write that creates or corrects the CA ConfigMap; None if ``held``, the existing one, is correct."""
+def plan_configmap_write(namespace: str, existing: View | None, certificate: str) -> Request | None:
+    """Return the write that creates or corrects the CA ConfigMap, or None if ``existing`` is correct. Pure."""
     data = {"ca.crt": certificate}
-    if held is None:
-        metadata: Object = {"name": NAME, "namespace": namespace, "annotations": {DESCRIPTION: ABOUT}}
-        made = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}
-        return create(CONFIGMAPS, made, want=Want.REVISION)
-    if held.rest.get("data") == data:
+    if existing is None:
+        metadata: Object = {
+            "name": CONFIGMAP_NAME,
+            "namespace": namespace,
+            "annotations": {DESCRIPTION_ANNOTATION: DESCRIPTION_TEXT},
+        }
+        config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}
+        return create(CONFIGMAPS, config_map, want=ResponseDetail.REVISION)
+    if existing.rest.get("data") == data:
         return None
-    stale: dict[str, Any] = {name: None for name in held.rest.get("data") or {} if name not in data}
-    return patch(CONFIGMAPS, NAME, namespace, {"data": {**stale, **data}}, want=Want.REVISION)
+    stale: dict[str, Any] = {name: None for name in existing.rest.get("data") or {} if name not in data}
+    return patch(CONFIGMAPS, CONFIGMAP_NAME, namespace, {"data": {**stale, **data}}, want=ResponseDetail.REVISION)
 
 
 class RootCertificates(Controller, kind=NAMESPACES):
@@ -40,19 +44,19 @@ class RootCertificates(Controller, kind=NAMESPACES):
         self._certificate = certificate
 
     def watches(self) -> list[Watched]:
-        return [Watched(NAMESPACES, own_keys), Watched(CONFIGMAPS, self._map_keys)]
+        return [Watched(NAMESPACES, own_keys), Watched(CONFIGMAPS, self._keys_for_configmap)]
 
-    def _map_keys(self, old: View | None, new: View | None) -> Iterable[str]:
+    def _keys_for_configmap(self, old: View | None, new: View | None) -> Iterable[str]:
         view = new or old
-        return (view.namespace,) if view is not None and view.name == NAME else ()
+        return (view.namespace,) if view is not None and view.name == CONFIGMAP_NAME else ()
 
     async def reconcile(self, key: str) -> Outcome:
         namespace = self.cache(NAMESPACES).get_key(key)
         if namespace is None or namespace.deleting or not self._certificate:
             return DONE
-        request = plan(key, self.cache(CONFIGMAPS).get(key, NAME), self._certificate)
+        request = plan_configmap_write(key, self.cache(CONFIGMAPS).get(key, CONFIGMAP_NAME), self._certificate)
         if request is None:
             return DONE
-        refused = refusals(await self.write(key, CONFIGMAPS, [request]))
-        lasting = [message for _, reason, message in refused if reason not in ("AlreadyExists", "NotFound")]
-        return retry(lasting[0]) if lasting else DONE
+        failures = list_failed_writes(await self.write(key, CONFIGMAPS, [request]))
+        persistent = [message for _, reason, message in failures if reason not in ("AlreadyExists", "NotFound")]
+        return retry(persistent[0]) if persistent else DONE

@@ -13,16 +13,16 @@ from typing import Any
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import SECRETS, SERVICEACCOUNTS
-from orchestrator.client.protocol import Request, Want
+from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import delete, patch
 from orchestrator.client.view import View
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.controllers.machinery.keys import Watched
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, refusals, retry
+from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, retry
 
-TYPE = "kubernetes.io/service-account-token"
-ACCOUNT = "kubernetes.io/service-account.name"
-ACCOUNT_UID = "kubernetes.io/service-account.uid"
+SECRET_TYPE = "kubernetes.io/service-account-token"
+ACCOUNT_NAME_ANNOTATION = "kubernetes.io/service-account.name"
+ACCOUNT_UID_ANNOTATION = "kubernetes.io/service-account.uid"
 BY_ACCOUNT = "tokens-of-account"
 LIFETIME_SECONDS = 2**32
 """The longest lifetime that a TokenRequest may ask for, 136 years."""
@@ -31,23 +31,27 @@ NO_KEY = "ServiceUnavailable"
 not served."""
 
 
-def is_token(secret: View) -> bool:
-    return secret.rest.get("type") == TYPE
+def is_token_secret(secret: View) -> bool:
+    return secret.rest.get("type") == SECRET_TYPE
 
 
-def account_key(secret: View) -> Iterable[str]:
+def index_by_account(secret: View) -> Iterable[str]:
     """Index: the ServiceAccount of each token Secret."""
-    return (f"{secret.namespace}/{secret.annotations.get(ACCOUNT, '')}",) if is_token(secret) else ()
+    return (
+        (f"{secret.namespace}/{secret.annotations.get(ACCOUNT_NAME_ANNOTATION, '')}",)
+        if is_token_secret(secret)
+        else ()
+    )
 
 
-def missing(secret: View, namespace: str, certificate: str) -> dict[str, str]:
+def find_missing_data(secret: View, namespace: str, certificate: str) -> dict[str, str]:
     """Pure: the data that the Secret lacks besides its token, in base64."""
     data = secret.rest.get("data") or {}
-    wanted = {"ca.crt": _base64(certificate), "namespace": _base64(namespace)}
-    return {name: value for name, value in wanted.items() if value and data.get(name) != value}
+    required = {"ca.crt": _encode_base64(certificate), "namespace": _encode_base64(namespace)}
+    return {name: value for name, value in required.items() if value and data.get(name) != value}
 
 
-def _base64(text: str) -> str:
+def _encode_base64(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
@@ -60,14 +64,14 @@ class TokenSecrets(Controller, kind=SECRETS):
 
     def watches(self) -> list[Watched]:
         return [
-            Watched(SECRETS, self._secret_keys, {BY_ACCOUNT: account_key}),
-            Watched(SERVICEACCOUNTS, self._account_keys),
+            Watched(SECRETS, self._keys_for_secret, {BY_ACCOUNT: index_by_account}),
+            Watched(SERVICEACCOUNTS, self._keys_for_account),
         ]
 
-    def _secret_keys(self, old: View | None, new: View | None) -> Iterable[str]:
-        return (new.key,) if new is not None and is_token(new) else ()
+    def _keys_for_secret(self, old: View | None, new: View | None) -> Iterable[str]:
+        return (new.key,) if new is not None and is_token_secret(new) else ()
 
-    def _account_keys(self, old: View | None, new: View | None) -> Iterable[str]:
+    def _keys_for_account(self, old: View | None, new: View | None) -> Iterable[str]:
         """The Secrets of an account that is created or deleted."""
         view = new or old
         if view is None or (old is not None and new is not None):
@@ -76,27 +80,29 @@ class TokenSecrets(Controller, kind=SECRETS):
 
     async def reconcile(self, key: str) -> Outcome:
         secret = self.cache(SECRETS).get_key(key)
-        if secret is None or secret.deleting or not is_token(secret):
+        if secret is None or secret.deleting or not is_token_secret(secret):
             return DONE
-        name = secret.annotations.get(ACCOUNT, "")
-        uid = await self._account_uid(secret.namespace, name)
-        if uid is None or secret.annotations.get(ACCOUNT_UID, uid) != uid:
-            return await self._write(key, delete(SECRETS, secret.name, secret.namespace, uid=secret.uid))
-        data = missing(secret, secret.namespace, self._certificate)
+        name = secret.annotations.get(ACCOUNT_NAME_ANNOTATION, "")
+        uid = await self._fetch_account_uid(secret.namespace, name)
+        if uid is None or secret.annotations.get(ACCOUNT_UID_ANNOTATION, uid) != uid:
+            return await self._write_or_retry(key, delete(SECRETS, secret.name, secret.namespace, uid=secret.uid))
+        data = find_missing_data(secret, secret.namespace, self._certificate)
         if not (secret.rest.get("data") or {}).get("token"):
             try:
-                data["token"] = _base64(await self._token(secret, name))
-            except StatusError as refused:
-                if refused.reason == NO_KEY:
+                data["token"] = _encode_base64(await self._request_token(secret, name))
+            except StatusError as error:
+                if error.reason == NO_KEY:
                     return DONE
-                return retry(str(refused))
-        if not data and ACCOUNT_UID in secret.annotations:
+                return retry(str(error))
+        if not data and ACCOUNT_UID_ANNOTATION in secret.annotations:
             return DONE
-        metadata = {"resourceVersion": str(secret.revision), "annotations": {ACCOUNT_UID: uid}}
+        metadata = {"resourceVersion": str(secret.revision), "annotations": {ACCOUNT_UID_ANNOTATION: uid}}
         change: Object = {"metadata": metadata, "data": data}
-        return await self._write(key, patch(SECRETS, secret.name, secret.namespace, change, want=Want.REVISION))
+        return await self._write_or_retry(
+            key, patch(SECRETS, secret.name, secret.namespace, change, want=ResponseDetail.REVISION)
+        )
 
-    async def _account_uid(self, namespace: str, name: str) -> str | None:
+    async def _fetch_account_uid(self, namespace: str, name: str) -> str | None:
         """The uid of the ServiceAccount; None if it does not exist.
 
         A new account may not be cached yet, so a cache miss is checked with the API server.
@@ -105,21 +111,21 @@ class TokenSecrets(Controller, kind=SECRETS):
         if account is not None:
             return account.uid
         try:
-            found = await self.client.get(SERVICEACCOUNTS, name, namespace)
-        except StatusError as refused:
-            if refused.code != 404:
+            live_account = await self.client.get(SERVICEACCOUNTS, name, namespace)
+        except StatusError as error:
+            if error.code != 404:
                 raise
             return None
-        uid: str = found["metadata"]["uid"]
+        uid: str = live_account["metadata"]["uid"]
         return uid
 
-    async def _token(self, secret: View, account: str) -> str:
+    async def _request_token(self, secret: View, account: str) -> str:
         bound = {"apiVersion": "v1", "kind": "Secret", "name": secret.name, "uid": secret.uid}
         request = {"spec": {"expirationSeconds": LIFETIME_SECONDS, "boundObjectRef": bound}}
-        answer = await self.client.create_sub(SERVICEACCOUNTS, account, secret.namespace, "token", request)
-        token: str = answer["status"]["token"]
+        response = await self.client.create_sub(SERVICEACCOUNTS, account, secret.namespace, "token", request)
+        token: str = response["status"]["token"]
         return token
 
-    async def _write(self, key: str, request: Request) -> Outcome:
-        refused = refusals(await self.write(key, SECRETS, [request]))
-        return retry(refused[0][2]) if refused and refused[0][1] != "NotFound" else DONE
+    async def _write_or_retry(self, key: str, request: Request) -> Outcome:
+        failures = list_failed_writes(await self.write(key, SECRETS, [request]))
+        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE

@@ -14,14 +14,22 @@ import msgspec
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.view import View
 from orchestrator.controllers.jobs import indexes as job_indexes
-from orchestrator.controllers.jobs.pod import INDEX_FAILURES, JobFacts, count_in, failed, index_of, succeeded, tracked
-from orchestrator.controllers.jobs.policy import FAIL_INDEX, FAIL_JOB, IGNORE, Verdict, judge
+from orchestrator.controllers.jobs.pod import (
+    INDEX_FAILURES_ANNOTATION,
+    JobInfo,
+    counts_as_failed,
+    get_completion_index,
+    has_pod_succeeded,
+    has_tracking_finalizer,
+    read_count_annotation,
+)
+from orchestrator.controllers.jobs.policy import FAIL_INDEX, FAIL_JOB, IGNORE, FailureVerdict, match_failure_policy
 
 MAX_UNCOUNTED = 500
 """Maximum of uids in the status; further ended pods wait for the next reconcile."""
 
 
-class Tally(msgspec.Struct, frozen=True):
+class PodTally(msgspec.Struct, frozen=True):
     """The ended pods of a Job, as the next status reports them."""
 
     succeeded: int
@@ -35,7 +43,7 @@ class Tally(msgspec.Struct, frozen=True):
     failed_indexes: frozenset[int]
     release: list[View]
     """Ended pods whose finalizer may be removed once this status is written."""
-    newly_ended: list[tuple[View, Verdict | None]]
+    newly_ended: list[tuple[View, FailureVerdict | None]]
     """Pods that are counted for the first time. A failed pod is paired with the verdict of the pod failure policy."""
     fatal: str
     """Why the failure of a pod fails the Job; "" if none does."""
@@ -43,50 +51,54 @@ class Tally(msgspec.Struct, frozen=True):
     """True if this tally omits some ended pods, because the status holds at most ``MAX_UNCOUNTED`` uids."""
 
     @property
-    def unfinished(self) -> bool:
+    def has_uncounted_pods(self) -> bool:
         """Whether some ended pods are not in the counters yet."""
         return bool(self.uncounted_succeeded or self.uncounted_failed or self.release or self.waiting)
 
 
-def tally(job: View, wanted: JobFacts, pods: Sequence[View]) -> Tally:
+def tally_ended_pods(job: View, job_info: JobInfo, pods: Sequence[View]) -> PodTally:
     status = job.status
-    listed = status.get("uncountedTerminatedPods") or {}
-    holding = {view.uid for view in pods if tracked(view)}
-    done = _Counting(status, listed, holding, wanted)
+    uncounted = status.get("uncountedTerminatedPods") or {}
+    tracked_uids = {view.uid for view in pods if has_tracking_finalizer(view)}
+    builder = _TallyBuilder(status, uncounted, tracked_uids, job_info)
     for view in pods:
-        if tracked(view):
-            done.add(view)
-    return done.result()
+        if has_tracking_finalizer(view):
+            builder.add_pod(view)
+    return builder.build()
 
 
-class _Counting:
-    """Builds a ``Tally`` pod by pod."""
+class _TallyBuilder:
+    """Builds a ``PodTally`` pod by pod."""
 
-    def __init__(self, status: Object, listed: Object, holding: set[str], wanted: JobFacts) -> None:
-        self.wanted = wanted
-        self.uncounted = {name: [uid for uid in listed.get(name) or () if uid in holding] for name in _OUTCOMES}
-        gone = {name: len(listed.get(name) or ()) - len(self.uncounted[name]) for name in _OUTCOMES}
-        self.counted = {name: (status.get(name) or 0) + gone[name] for name in _OUTCOMES}
-        self.known = {uid for uids in self.uncounted.values() for uid in uids}
-        self.completed = job_indexes.parse(status.get("completedIndexes"))
-        self.failed_indexes = job_indexes.parse(status.get("failedIndexes"))
+    def __init__(self, status: Object, listed: Object, tracked_uids: set[str], job_info: JobInfo) -> None:
+        self.job_info = job_info
+        self.uncounted = {name: [uid for uid in listed.get(name) or () if uid in tracked_uids] for name in _OUTCOMES}
+        newly_counted = {name: len(listed.get(name) or ()) - len(self.uncounted[name]) for name in _OUTCOMES}
+        self.counted = {name: (status.get(name) or 0) + newly_counted[name] for name in _OUTCOMES}
+        self.uncounted_uids = {uid for uids in self.uncounted.values() for uid in uids}
+        self.completed = job_indexes.parse_indexes(status.get("completedIndexes"))
+        self.failed_indexes = job_indexes.parse_indexes(status.get("failedIndexes"))
         self.release: list[View] = []
-        self.newly_ended: list[tuple[View, Verdict | None]] = []
+        self.newly_ended: list[tuple[View, FailureVerdict | None]] = []
         self.fatal = ""
         self.waiting = False
 
-    def add(self, view: View) -> None:
-        has_succeeded, has_failed = succeeded(view), failed(view, self.wanted)
+    def add_pod(self, view: View) -> None:
+        has_succeeded, has_failed = has_pod_succeeded(view), counts_as_failed(view, self.job_info)
         if not (has_succeeded or has_failed):
             return
-        verdict = judge(self.wanted.failure_rules, view) if has_failed and self.wanted.failure_rules else None
+        verdict = (
+            match_failure_policy(self.job_info.failure_rules, view)
+            if has_failed and self.job_info.failure_rules
+            else None
+        )
         if verdict is not None and verdict.action == FAIL_JOB:
             self.fatal = self.fatal or verdict.message
-        if view.uid in self.known:
+        if view.uid in self.uncounted_uids:
             self.release.append(view)
-        elif len(self.known) >= MAX_UNCOUNTED:
+        elif len(self.uncounted_uids) >= MAX_UNCOUNTED:
             self.waiting = True
-        elif has_succeeded and self.wanted.indexed:
+        elif has_succeeded and self.job_info.indexed:
             self._complete_index(view)
         elif has_succeeded:
             self._add_uncounted("succeeded", view, None)
@@ -96,31 +108,31 @@ class _Counting:
             self._add_failure(view, verdict)
 
     def _complete_index(self, view: View) -> None:
-        index = index_of(view)
-        if index is not None and index < (self.wanted.completions or 0) and index not in self.completed:
+        index = get_completion_index(view)
+        if index is not None and index < (self.job_info.completions or 0) and index not in self.completed:
             self.completed.add(index)
             self.newly_ended.append((view, None))
         self.release.append(view)
 
-    def _add_failure(self, view: View, verdict: Verdict | None) -> None:
-        index = index_of(view)
-        if self.wanted.index_limit is not None and index is not None and index not in self.completed:
+    def _add_failure(self, view: View, verdict: FailureVerdict | None) -> None:
+        index = get_completion_index(view)
+        if self.job_info.index_limit is not None and index is not None and index not in self.completed:
             given_up = verdict is not None and verdict.action == FAIL_INDEX
-            if given_up or count_in(view, INDEX_FAILURES) >= self.wanted.index_limit:
+            if given_up or read_count_annotation(view, INDEX_FAILURES_ANNOTATION) >= self.job_info.index_limit:
                 self.failed_indexes.add(index)
         self._add_uncounted("failed", view, verdict)
 
-    def _add_uncounted(self, outcome: str, view: View, verdict: Verdict | None) -> None:
+    def _add_uncounted(self, outcome: str, view: View, verdict: FailureVerdict | None) -> None:
         self.uncounted[outcome].append(view.uid)
-        self.known.add(view.uid)
+        self.uncounted_uids.add(view.uid)
         self.newly_ended.append((view, verdict))
         self.release.append(view)
 
-    def result(self) -> Tally:
+    def build(self) -> PodTally:
         succeeded_total = self.counted["succeeded"] + len(self.uncounted["succeeded"])
-        if self.wanted.indexed:
+        if self.job_info.indexed:
             succeeded_total = self.counted["succeeded"] = len(self.completed)
-        return Tally(
+        return PodTally(
             succeeded_total,
             self.counted["failed"] + len(self.uncounted["failed"]),
             self.counted["succeeded"],

@@ -7,47 +7,47 @@ from collections.abc import Iterable
 import msgspec
 
 from orchestrator.client.view import View
-from orchestrator.controllers.jobs.accounting import Tally
+from orchestrator.controllers.jobs.accounting import PodTally
 from orchestrator.controllers.jobs.pod import (
-    INDEX_FAILURES,
-    INDEX_IGNORED,
-    JobFacts,
-    count_in,
-    ended_at,
-    failed,
-    index_of,
-    succeeded,
+    INDEX_FAILURES_ANNOTATION,
+    INDEX_IGNORED_ANNOTATION,
+    JobInfo,
+    counts_as_failed,
+    get_completion_index,
+    get_end_time,
+    has_pod_succeeded,
+    read_count_annotation,
 )
-from orchestrator.controllers.jobs.policy import IGNORE, judge
+from orchestrator.controllers.jobs.policy import IGNORE, match_failure_policy
 
 BASE_SECONDS = 10.0
 MAX_SECONDS = 600.0
 
 
-class Failures(msgspec.Struct, frozen=True):
+class JobBackoff(msgspec.Struct, frozen=True):
     """The number of failures since the last success, and the time of the last one."""
 
     count: int = 0
     last: float = 0.0
 
     @property
-    def until(self) -> float:
-        return self.last + delay(self.count) if self.count else 0.0
+    def retry_at(self) -> float:
+        return self.last + compute_backoff(self.count) if self.count else 0.0
 
 
-def delay(count: int) -> float:
+def compute_backoff(count: int) -> float:
     return min(BASE_SECONDS * 2.0 ** min(count - 1, 30), MAX_SECONDS) if count > 0 else 0.0
 
 
-def after(held: Failures, done: Tally, now: float) -> Failures:
+def update_backoff(previous: JobBackoff, pod_tally: PodTally, now: float) -> JobBackoff:
     """The Job's consecutive failures, updated with the newly ended pods. A success resets the count."""
-    count, last = held.count, held.last
-    for view, _ in sorted(done.newly_ended, key=lambda one: (ended_at(one[0], now), one[0].name)):
-        if succeeded(view):
+    count, last = previous.count, previous.last
+    for view, _ in sorted(pod_tally.newly_ended, key=lambda entry: (get_end_time(entry[0], now), entry[0].name)):
+        if has_pod_succeeded(view):
             count, last = 0, 0.0
         else:
-            count, last = count + 1, max(last, ended_at(view, now))
-    return Failures(count, last)
+            count, last = count + 1, max(last, get_end_time(view, now))
+    return JobBackoff(count, last)
 
 
 class IndexFailures(msgspec.Struct, frozen=True):
@@ -57,21 +57,21 @@ class IndexFailures(msgspec.Struct, frozen=True):
     ignored: int
     last: View
 
-    def until(self, now: float) -> float:
-        return ended_at(self.last, now) + delay(self.counted + self.ignored)
+    def compute_retry_time(self, now: float) -> float:
+        return get_end_time(self.last, now) + compute_backoff(self.counted + self.ignored)
 
 
-def by_index(wanted: JobFacts, pods: Iterable[View]) -> dict[int, IndexFailures]:
+def collect_index_failures(job_info: JobInfo, pods: Iterable[View]) -> dict[int, IndexFailures]:
     """The failures of each index. Every pod has the counts of its predecessors in annotations."""
-    found: dict[int, IndexFailures] = {}
+    failures: dict[int, IndexFailures] = {}
     for view in pods:
-        index = index_of(view)
-        if index is None or not failed(view, wanted):
+        index = get_completion_index(view)
+        if index is None or not counts_as_failed(view, job_info):
             continue
-        ignored = bool(wanted.failure_rules) and judge(wanted.failure_rules, view).action == IGNORE
-        counted = count_in(view, INDEX_FAILURES) + (not ignored)
-        passed_over = count_in(view, INDEX_IGNORED) + ignored
-        held = found.get(index)
-        if held is None or (counted + passed_over) > held.counted + held.ignored:
-            found[index] = IndexFailures(counted, passed_over, view)
-    return found
+        ignored = bool(job_info.failure_rules) and match_failure_policy(job_info.failure_rules, view).action == IGNORE
+        counted = read_count_annotation(view, INDEX_FAILURES_ANNOTATION) + (not ignored)
+        ignored_count = read_count_annotation(view, INDEX_IGNORED_ANNOTATION) + ignored
+        previous = failures.get(index)
+        if previous is None or (counted + ignored_count) > previous.counted + previous.ignored:
+            failures[index] = IndexFailures(counted, ignored_count, view)
+    return failures

@@ -16,27 +16,35 @@ from orchestrator.client.kinds import CRONJOBS, JOBS
 from orchestrator.client.protocol import Request
 from orchestrator.client.requests import create, delete, update_status
 from orchestrator.client.view import View
-from orchestrator.controllers.jobs.cronjob_plan import DELTA_SECONDS, Event, Plan, Snapshot, as_seen, make_job, plan
-from orchestrator.controllers.jobs.schedule import Schedule, ScheduleError, schedule_of
+from orchestrator.controllers.jobs.cronjob_plan import (
+    DELTA_SECONDS,
+    CronJobPlan,
+    CronJobSnapshot,
+    PlannedEvent,
+    build_job,
+    fingerprint_job,
+    plan_cronjob,
+)
+from orchestrator.controllers.jobs.schedule import CronSchedule, ScheduleError, parse_schedule
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.controllers.machinery.keys import Watched, own_keys, owner_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, refusals, requeue_after, retry
-from orchestrator.controllers.machinery.ownership import controller_reference
-from orchestrator.controllers.machinery.reconciler import revision_of
+from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.machinery.ownership import build_controller_reference
+from orchestrator.controllers.machinery.reconciler import get_committed_revision
 
 NAMESPACE_TERMINATING = "being terminated"
-NEW_JOB = (False, True)
-"""What ``as_seen`` returns for a Job that this controller has just created."""
+NEW_JOB_FINGERPRINT = (False, True)
+"""What ``fingerprint_job`` returns for a Job that this controller has just created."""
 
 
-class _Memory(msgspec.Struct):
+class _CronJobState(msgspec.Struct):
     """What the controller remembers of a CronJob. After a restart Events may be repeated, but no Job starts twice."""
 
     uid: str
     timing: tuple[str, str]
     changed: float = 0.0
     """When the controller noticed a change of the schedule."""
-    reported: frozenset[Event] = frozenset()
+    reported: frozenset[PlannedEvent] = frozenset()
     revision: int = 0
     """The CronJob's revision after the last reconcile; 0 if that reconcile left work to do."""
     jobs: dict[str, tuple[object, ...]] = {}
@@ -52,102 +60,106 @@ class CronJobs(Controller, kind=CRONJOBS):
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
-        self._memories: dict[str, _Memory] = {}
+        self._states: dict[str, _CronJobState] = {}
         """What the controller remembers of each CronJob, by key."""
 
     def watches(self) -> list[Watched]:
-        return [Watched(CRONJOBS, own_keys), Watched(JOBS, owner_keys(CRONJOBS, as_seen))]
+        return [Watched(CRONJOBS, own_keys), Watched(JOBS, owner_keys(CRONJOBS, fingerprint_job))]
 
     async def reconcile(self, key: str) -> Outcome:
         cron = self.cache(CRONJOBS).get_key(key)
         if cron is None:
-            self._memories.pop(key, None)
+            self._states.pop(key, None)
             return DONE
         now, jobs = self.now(), self.cache(JOBS)
-        memory, owned = self._remember(key, cron, now), jobs.by_owner(cron.uid)
-        seen = {job.uid: job.facts(as_seen) for job in owned}
-        if cron.revision == memory.revision and now < memory.due and seen == memory.jobs:
+        state, owned = self._get_or_create_state(key, cron, now), jobs.by_owner(cron.uid)
+        fingerprints = {job.uid: job.facts(fingerprint_job) for job in owned}
+        if cron.revision == state.revision and now < state.due and fingerprints == state.jobs:
             # The cache shows what the last reconcile wrote, or the timer fired early by the wall clock.
-            return DONE if memory.due == math.inf else requeue_after(max(memory.due - now, DELTA_SECONDS))
-        memory.revision, memory.jobs = 0, seen
-        schedule = cron.facts(schedule_or_error)
-        snapshot = Snapshot(
+            return DONE if state.due == math.inf else requeue_after(max(state.due - now, DELTA_SECONDS))
+        state.revision, state.jobs = 0, fingerprints
+        schedule = cron.facts(parse_schedule_or_error)
+        snapshot = CronJobSnapshot(
             cron,
             owned,
             lambda name: jobs.get(cron.namespace, name) is not None,
-            memory.changed,
+            state.changed,
             now,
         )
-        planned = plan(snapshot, schedule if isinstance(schedule, Schedule) else None)
-        if not isinstance(schedule, Schedule):
-            planned.states.append(Event("UnparseableSchedule", f"unparseable schedule: {schedule}", warning=True))
-        self._record_new_events(cron, planned, memory)
-        failure = await self._remove(key, cron, planned.replace) or await self._start(key, cron, planned, schedule)
-        unwritten, revision = await self._write_status(key, cron, planned)
-        if unwritten or failure:
-            return retry(unwritten or failure)
-        if failure := await self._remove(key, cron, planned.expired):
+        planned = plan_cronjob(snapshot, schedule if isinstance(schedule, CronSchedule) else None)
+        if not isinstance(schedule, CronSchedule):
+            planned.states.append(
+                PlannedEvent("UnparseableSchedule", f"unparseable schedule: {schedule}", warning=True)
+            )
+        self._record_new_events(cron, planned, state)
+        failure = await self._delete_jobs(key, cron, planned.replace) or await self._create_due_job(
+            key, cron, planned, schedule
+        )
+        status_error, revision = await self._write_status(key, cron, planned)
+        if status_error or failure:
+            return retry(status_error or failure)
+        if failure := await self._delete_jobs(key, cron, planned.expired):
             return retry(failure)
-        memory.revision = revision
+        state.revision = revision
         if planned.again_seconds is None:
-            memory.due = math.inf
+            state.due = math.inf
             return DONE
-        memory.due = now + planned.again_seconds
+        state.due = now + planned.again_seconds
         return requeue_after(planned.again_seconds)
 
-    def _remember(self, key: str, cron: View, now: float) -> _Memory:
+    def _get_or_create_state(self, key: str, cron: View, now: float) -> _CronJobState:
         timing = (cron.spec.get("schedule", ""), cron.spec.get("timeZone") or "")
-        held = self._memories.get(key)
-        if held is None or held.uid != cron.uid:
-            held = self._memories[key] = _Memory(cron.uid, timing)
-        elif held.timing != timing:
-            held.timing, held.changed = timing, now
-        return held
+        state = self._states.get(key)
+        if state is None or state.uid != cron.uid:
+            state = self._states[key] = _CronJobState(cron.uid, timing)
+        elif state.timing != timing:
+            state.timing, state.changed = timing, now
+        return state
 
-    def _record_new_events(self, cron: View, planned: Plan, memory: _Memory) -> None:
+    def _record_new_events(self, cron: View, planned: CronJobPlan, state: _CronJobState) -> None:
         """Record the Events that the previous plan did not have."""
         for event in planned.states:
-            if event not in memory.reported:
+            if event not in state.reported:
                 self.event(CRONJOBS, cron, event.reason, event.message, warning=event.warning)
-        memory.reported = frozenset(planned.states)
+        state.reported = frozenset(planned.states)
 
-    async def _remove(self, key: str, cron: View, jobs: list[View]) -> str:
-        """Delete Jobs and their pods. Returns the message of the first refusal, or ""."""
+    async def _delete_jobs(self, key: str, cron: View, jobs: list[View]) -> str:
+        """Delete Jobs and their pods. Returns the message of the first error, or ""."""
         if not jobs:
             return ""
-        responses = await self.write(key, JOBS, [_removed(job) for job in jobs])
-        refused = {position: (reason, message) for position, reason, message in refusals(responses)}
-        first = ""
+        responses = await self.write(key, JOBS, [_build_delete_request(job) for job in jobs])
+        failures = {position: (reason, message) for position, reason, message in list_failed_writes(responses)}
+        first_error = ""
         for position, job in enumerate(jobs):
-            reason, message = refused.get(position, ("", ""))
+            reason, message = failures.get(position, ("", ""))
             if reason in ("", "NotFound"):
-                self._memories[key].jobs.pop(job.uid, None)
+                self._states[key].jobs.pop(job.uid, None)
             if not reason:
                 self.event(CRONJOBS, cron, "SuccessfulDelete", f"Deleted job {job.name}")
             elif reason != "NotFound":
-                first = first or message
+                first_error = first_error or message
                 self.event(CRONJOBS, cron, "FailedDelete", f"Deleted job: {message}", warning=True)
-        return first
+        return first_error
 
-    async def _start(self, key: str, cron: View, planned: Plan, schedule: Schedule | str) -> str:
+    async def _create_due_job(self, key: str, cron: View, planned: CronJobPlan, schedule: CronSchedule | str) -> str:
         """Create the Job that is due. Returns the message if it was refused, or ""."""
         if planned.start is None or isinstance(schedule, str):
             return ""
-        job = make_job(cron, planned.start, schedule.text(planned.start), controller_reference(cron))
+        job = build_job(cron, planned.start, schedule.format_time(planned.start), build_controller_reference(cron))
         (response,) = await self.write(key, JOBS, [create(JOBS, job, cron.namespace)])
         if response.code < 400 and response.object is not None:
             self.event(CRONJOBS, cron, "SuccessfulCreate", f"Created job {job['metadata']['name']}")
-            reference = _reference(response.object.decode())
+            reference = _build_job_reference(response.object.decode())
             planned.active.append(reference)
-            self._memories[key].jobs[reference["uid"]] = NEW_JOB
+            self._states[key].jobs[reference["uid"]] = NEW_JOB_FINGERPRINT
             planned.started = planned.start
             return ""
-        _, reason, message = refusals([response])[0]
+        _, reason, message = list_failed_writes([response])[0]
         if reason != "AlreadyExists" and NAMESPACE_TERMINATING not in message:
             self.event(CRONJOBS, cron, "FailedCreate", f"Error creating job: {message}", warning=True)
         return message
 
-    async def _write_status(self, key: str, cron: View, planned: Plan) -> tuple[str, int]:
+    async def _write_status(self, key: str, cron: View, planned: CronJobPlan) -> tuple[str, int]:
         """Write a changed status, then the Events about the change.
 
         Returns the message if it was refused, or "", and the revision of the CronJob.
@@ -158,27 +170,27 @@ class CronJobs(Controller, kind=CRONJOBS):
         if status == cron.status:
             return "", cron.revision
         responses = await self.write(key, CRONJOBS, [update_status(CRONJOBS, cron, status)])
-        refused = refusals(responses)
-        if refused:
-            return refused[0][2] if refused[0][1] != "NotFound" else "", 0
+        failures = list_failed_writes(responses)
+        if failures:
+            return failures[0][2] if failures[0][1] != "NotFound" else "", 0
         for event in planned.changes:
             self.event(CRONJOBS, cron, event.reason, event.message, warning=event.warning)
-        return "", revision_of(responses[0])
+        return "", get_committed_revision(responses[0])
 
 
-def schedule_or_error(cron: View) -> Schedule | str:
+def parse_schedule_or_error(cron: View) -> CronSchedule | str:
     """The parsed schedule, or the error message."""
     try:
-        return schedule_of(cron.spec.get("schedule", ""), cron.spec.get("timeZone") or "")
+        return parse_schedule(cron.spec.get("schedule", ""), cron.spec.get("timeZone") or "")
     except ScheduleError as error:
         return str(error)
 
 
-def _removed(job: View) -> Request:
+def _build_delete_request(job: View) -> Request:
     return delete(JOBS, job.name, job.namespace, uid=job.uid, propagation="Background")
 
 
-def _reference(job: Object) -> Object:
+def _build_job_reference(job: Object) -> Object:
     metadata = job["metadata"]
     return {
         "apiVersion": "batch/v1",

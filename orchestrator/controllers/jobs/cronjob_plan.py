@@ -15,14 +15,14 @@ from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time, rfc3339
 from orchestrator.client.view import View
-from orchestrator.controllers.jobs.schedule import MAX_COUNTED, Schedule
+from orchestrator.controllers.jobs.schedule import MAX_MISSED_COUNT, CronSchedule
 
-SCHEDULED = "batch.kubernetes.io/cronjob-scheduled-timestamp"
+SCHEDULED_TIME_ANNOTATION = "batch.kubernetes.io/cronjob-scheduled-timestamp"
 DELTA_SECONDS = 0.1
 """Delay after a scheduled time, so that it has certainly passed when the CronJob is reconciled."""
 
 
-class Event(msgspec.Struct, frozen=True):
+class PlannedEvent(msgspec.Struct, frozen=True):
     """A Kubernetes Event. ``moment`` distinguishes equal events about different scheduled times."""
 
     reason: str
@@ -31,7 +31,7 @@ class Event(msgspec.Struct, frozen=True):
     moment: float = 0.0
 
 
-class Snapshot(msgspec.Struct, frozen=True):
+class CronJobSnapshot(msgspec.Struct, frozen=True):
     """What a plan is made from."""
 
     cron: View
@@ -44,7 +44,7 @@ class Snapshot(msgspec.Struct, frozen=True):
     now: float
 
 
-class Plan(msgspec.Struct):
+class CronJobPlan(msgspec.Struct):
     start: float | None = None
     """The scheduled time whose Job is to be created."""
     started: float | None = None
@@ -54,70 +54,86 @@ class Plan(msgspec.Struct):
     """Finished Jobs beyond the history limits."""
     active: list[Object] = []
     last_success: str = ""
-    changes: list[Event] = []
+    changes: list[PlannedEvent] = []
     """Events about changes of the status, recorded after it is written."""
-    states: list[Event] = []
+    states: list[PlannedEvent] = []
     """Events about a condition that can persist over several reconciles. Each is recorded only if the previous plan did
     not contain it, so that it is not repeated."""
     again_seconds: float | None = None
 
 
-def ended(job: View) -> str:
-    """``Complete``, ``Failed``, or "" if the Job has not finished."""
-    held = job.status.get("conditions") or ()
-    return next((type for type in ("Complete", "Failed") if conditions.is_true(held, type)), "")
+def get_finished_condition(job: View) -> str:
+    """Return the type of the Job's final condition: ``Complete``, ``Failed``, or "" if the Job has not finished."""
+    job_conditions = job.status.get("conditions") or ()
+    return next(
+        (
+            condition_type
+            for condition_type in ("Complete", "Failed")
+            if conditions.is_true(job_conditions, condition_type)
+        ),
+        "",
+    )
 
 
-def as_seen(job: View) -> tuple[object, ...]:
-    """The mutable fields of a Job that ``plan`` reads, for detecting changes. The Job's pod counts are not included."""
-    marks = (job.deleting, SCHEDULED in job.annotations)
-    how = ended(job)
-    return (*marks, how, job.status.get("startTime"), job.status.get("completionTime")) if how else marks
+def fingerprint_job(job: View) -> tuple[object, ...]:
+    """The mutable fields of a Job that ``plan_cronjob`` reads, for detecting changes. The Job's pod counts are not
+    included."""
+    flags = (job.deleting, SCHEDULED_TIME_ANNOTATION in job.annotations)
+    final_condition = get_finished_condition(job)
+    return (
+        (*flags, final_condition, job.status.get("startTime"), job.status.get("completionTime"))
+        if final_condition
+        else flags
+    )
 
 
-def plan(snapshot: Snapshot, schedule: Schedule | None) -> Plan:
+def plan_cronjob(snapshot: CronJobSnapshot, schedule: CronSchedule | None) -> CronJobPlan:
     """Decides the CronJob's next step. ``schedule`` is None if the schedule is invalid; then no Job is started."""
     cron = snapshot.cron
-    made = Plan(None, None, [], [], [], cron.status.get("lastSuccessfulTime", ""), [], [])
-    _update_active(cron, snapshot.jobs, made)
+    planned = CronJobPlan(None, None, [], [], [], cron.status.get("lastSuccessfulTime", ""), [], [])
+    _update_active_jobs(cron, snapshot.jobs, planned)
     if cron.deleting:
-        return made
-    _trim_history(cron, snapshot.jobs, made)
+        return planned
+    _trim_history(cron, snapshot.jobs, planned)
     if schedule is None or cron.spec.get("suspend"):
-        return made
-    since = _since(snapshot)
-    moment, _ = schedule.latest(since, snapshot.now)
-    upcoming = schedule.after(since if moment is None else moment)
-    made.again_seconds = None if upcoming is None else upcoming - snapshot.now + DELTA_SECONDS
-    if moment is not None and _within_deadline(snapshot, schedule, since, moment, made):
-        _start_job(snapshot, moment, made)
-    return made
+        return planned
+    since = _compute_earliest_time(snapshot)
+    scheduled_time, _ = schedule.find_latest_time(since, snapshot.now)
+    upcoming = schedule.find_next_time(since if scheduled_time is None else scheduled_time)
+    planned.again_seconds = None if upcoming is None else upcoming - snapshot.now + DELTA_SECONDS
+    if scheduled_time is not None and _is_within_deadline(snapshot, schedule, since, scheduled_time, planned):
+        _plan_job_start(snapshot, scheduled_time, planned)
+    return planned
 
 
-def _update_active(cron: View, jobs: Sequence[View], made: Plan) -> None:
+def _update_active_jobs(cron: View, jobs: Sequence[View], planned: CronJobPlan) -> None:
     """Update the list of active Jobs."""
     by_uid = {job.uid: job for job in jobs}
     for reference in cron.status.get("active") or ():
         job = by_uid.pop(reference.get("uid", ""), None)
         if job is None:
-            made.changes.append(Event("MissingJob", f"Active job went missing: {reference.get('name')}"))
-        elif how := ended(job):
-            made.changes.append(Event("SawCompletedJob", f"Saw completed job: {job.name}, condition: {how}"))
+            planned.changes.append(PlannedEvent("MissingJob", f"Active job went missing: {reference.get('name')}"))
+        elif final_condition := get_finished_condition(job):
+            planned.changes.append(
+                PlannedEvent("SawCompletedJob", f"Saw completed job: {job.name}, condition: {final_condition}")
+            )
         else:
-            made.active.append(reference)
+            planned.active.append(reference)
     for job in by_uid.values():
-        if ended(job) or job.deleting:
+        if get_finished_condition(job) or job.deleting:
             continue
-        if SCHEDULED in job.annotations:
-            made.active.append(reference_to(job))
+        if SCHEDULED_TIME_ANNOTATION in job.annotations:
+            planned.active.append(build_job_reference(job))
         else:
             text = f"Saw a job that the controller did not create or forgot: {job.name}"
-            made.states.append(Event("UnexpectedJob", text, warning=True))
-    done = (job.status.get("completionTime") or "" for job in jobs if ended(job) == "Complete")
-    made.last_success = max((made.last_success, *done))
+            planned.states.append(PlannedEvent("UnexpectedJob", text, warning=True))
+    completion_times = (
+        job.status.get("completionTime") or "" for job in jobs if get_finished_condition(job) == "Complete"
+    )
+    planned.last_success = max((planned.last_success, *completion_times))
 
 
-def reference_to(job: View) -> Object:
+def build_job_reference(job: View) -> Object:
     return {
         "apiVersion": "batch/v1",
         "kind": "Job",
@@ -128,70 +144,75 @@ def reference_to(job: View) -> Object:
     }
 
 
-def _trim_history(cron: View, jobs: Sequence[View], made: Plan) -> None:
+def _trim_history(cron: View, jobs: Sequence[View], planned: CronJobPlan) -> None:
     limits = {
         "Complete": cron.spec.get("successfulJobsHistoryLimit", 3),
         "Failed": cron.spec.get("failedJobsHistoryLimit", 1),
     }
-    for type, limit in limits.items():
-        found = [job for job in jobs if ended(job) == type and not job.deleting]
-        found.sort(key=lambda job: (job.status.get("startTime", ""), job.meta.creationTimestamp or "", job.name))
-        made.expired += found[: max(0, len(found) - limit)]
+    for condition_type, limit in limits.items():
+        finished_jobs = [job for job in jobs if get_finished_condition(job) == condition_type and not job.deleting]
+        finished_jobs.sort(
+            key=lambda job: (job.status.get("startTime", ""), job.meta.creationTimestamp or "", job.name)
+        )
+        planned.expired += finished_jobs[: max(0, len(finished_jobs) - limit)]
 
 
-def _since(snapshot: Snapshot) -> float:
+def _compute_earliest_time(snapshot: CronJobSnapshot) -> float:
     """The time after which scheduled times still need a Job, in Unix seconds."""
     cron = snapshot.cron
     last = cron.status.get("lastScheduleTime") or cron.meta.creationTimestamp or rfc3339(snapshot.now)
     return max(parse_time(last), snapshot.changed)
 
 
-def _within_deadline(snapshot: Snapshot, schedule: Schedule, since: float, moment: float, made: Plan) -> bool:
-    """Whether a Job may still start for ``moment``. Adds an Event if it is too late, or if many starts were missed."""
+def _is_within_deadline(
+    snapshot: CronJobSnapshot, schedule: CronSchedule, since: float, scheduled_time: float, planned: CronJobPlan
+) -> bool:
+    """Whether a Job may still start for ``scheduled_time``. Adds an Event if it is too late, or if many starts were
+    missed."""
     deadline = snapshot.cron.spec.get("startingDeadlineSeconds")
-    if deadline is not None and moment + deadline < snapshot.now:
-        text = f"Missed scheduled time to start a job: {format_datetime(datetime.fromtimestamp(moment, UTC))}"
-        made.states.append(Event("MissSchedule", text, warning=True, moment=moment))
+    if deadline is not None and scheduled_time + deadline < snapshot.now:
+        text = f"Missed scheduled time to start a job: {format_datetime(datetime.fromtimestamp(scheduled_time, UTC))}"
+        planned.states.append(PlannedEvent("MissSchedule", text, warning=True, moment=scheduled_time))
         return False
-    within = since if deadline is None else max(since, snapshot.now - deadline)
-    if schedule.latest(within, snapshot.now)[1] >= MAX_COUNTED:
+    window_start = since if deadline is None else max(since, snapshot.now - deadline)
+    if schedule.find_latest_time(window_start, snapshot.now)[1] >= MAX_MISSED_COUNT:
         text = "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew"
-        made.states.append(Event("TooManyMissedTimes", text, warning=True))
+        planned.states.append(PlannedEvent("TooManyMissedTimes", text, warning=True))
     return True
 
 
-def _start_job(snapshot: Snapshot, due: float, made: Plan) -> None:
+def _plan_job_start(snapshot: CronJobSnapshot, due: float, planned: CronJobPlan) -> None:
     cron, jobs = snapshot.cron, snapshot.jobs
-    policy, name = cron.spec.get("concurrencyPolicy", "Allow"), job_name(cron, due)
+    policy, name = cron.spec.get("concurrencyPolicy", "Allow"), format_job_name(cron, due)
     if any(job.name == name for job in jobs):
-        made.started = due
+        planned.started = due
     elif snapshot.taken(name):
         return
-    elif made.active and policy == "Forbid":
+    elif planned.active and policy == "Forbid":
         text = "Not starting job because prior execution is running and concurrency policy is Forbid"
-        made.states.append(Event("JobAlreadyActive", text, moment=due))
+        planned.states.append(PlannedEvent("JobAlreadyActive", text, moment=due))
     else:
         if policy == "Replace":
-            active = {reference["uid"] for reference in made.active}
-            made.replace = [job for job in jobs if job.uid in active]
-            made.active = []
-        made.start = due
+            active = {reference["uid"] for reference in planned.active}
+            planned.replace = [job for job in jobs if job.uid in active]
+            planned.active = []
+        planned.start = due
 
 
-def job_name(cron: View, moment: float) -> str:
-    return f"{cron.name}-{int(moment // 60)}"
+def format_job_name(cron: View, scheduled_time: float) -> str:
+    return f"{cron.name}-{int(scheduled_time // 60)}"
 
 
-def make_job(cron: View, moment: float, text: str, reference: Object) -> Object:
+def build_job(cron: View, scheduled_time: float, text: str, reference: Object) -> Object:
     """The Job for a scheduled time; ``text`` is that time in the schedule's time zone."""
     template = cron.spec.get("jobTemplate") or {}
-    stated = template.get("metadata") or {}
+    template_metadata = template.get("metadata") or {}
     metadata: Object = {
-        "name": job_name(cron, moment),
+        "name": format_job_name(cron, scheduled_time),
         "namespace": cron.namespace,
-        "annotations": {**(stated.get("annotations") or {}), SCHEDULED: text},
+        "annotations": {**(template_metadata.get("annotations") or {}), SCHEDULED_TIME_ANNOTATION: text},
         "ownerReferences": [reference],
     }
-    if stated.get("labels"):
-        metadata["labels"] = stated["labels"]
+    if template_metadata.get("labels"):
+        metadata["labels"] = template_metadata["labels"]
     return {"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": template.get("spec") or {}}

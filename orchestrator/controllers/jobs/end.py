@@ -11,16 +11,16 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.view import View
 from orchestrator.controllers.jobs import policy as job_policy
-from orchestrator.controllers.jobs.accounting import Tally
-from orchestrator.controllers.jobs.pod import JobFacts
+from orchestrator.controllers.jobs.accounting import PodTally
+from orchestrator.controllers.jobs.pod import JobInfo
 
 COMPLETE, FAILED = "Complete", "Failed"
 FAILURE_TARGET, SUCCESS_CRITERIA = "FailureTarget", "SuccessCriteriaMet"
-BY_POLICY = "SuccessPolicy"
-_INTERIM = {COMPLETE: SUCCESS_CRITERIA, FAILED: FAILURE_TARGET}
+SUCCESS_POLICY_REASON = "SuccessPolicy"
+_INTERIM_CONDITIONS = {COMPLETE: SUCCESS_CRITERIA, FAILED: FAILURE_TARGET}
 
 
-class End(msgspec.Struct, frozen=True):
+class JobResult(msgspec.Struct, frozen=True):
     """The result of a Job. ``type`` is its final condition, written when every pod has ended and is counted."""
 
     type: str
@@ -28,72 +28,77 @@ class End(msgspec.Struct, frozen=True):
     message: str
 
     @property
-    def interim(self) -> str:
+    def interim_type(self) -> str:
         """The type of the interim condition, which announces the Job's result before all its pods have ended."""
-        return _INTERIM[self.type]
+        return _INTERIM_CONDITIONS[self.type]
 
 
-def finished(job: View) -> bool:
-    held = job.status.get("conditions") or ()
-    return conditions.is_true(held, COMPLETE) or conditions.is_true(held, FAILED)
+def is_job_finished(job: View) -> bool:
+    job_conditions = job.status.get("conditions") or ()
+    return conditions.is_true(job_conditions, COMPLETE) or conditions.is_true(job_conditions, FAILED)
 
 
-def decide(job: View, wanted: JobFacts, done: Tally, live: Sequence[View], now: float) -> End | None:
-    """A result that the status already announces is final; otherwise failure has precedence over success."""
+def decide_job_result(
+    job: View, job_info: JobInfo, pod_tally: PodTally, live: Sequence[View], now: float
+) -> JobResult | None:
+    """Decide the Job's result, or return None if it has none yet. A result that the status already announces is final;
+    otherwise failure has precedence over success."""
     return (
-        _decided(job.status.get("conditions") or ())
-        or _failure(job, wanted, done, live, now)
-        or _success(wanted, done, live)
+        _read_announced_result(job.status.get("conditions") or ())
+        or _check_failure(job, job_info, pod_tally, live, now)
+        or _check_success(job_info, pod_tally, live)
     )
 
 
-def _decided(held: Sequence[Object]) -> End | None:
-    for type, interim in _INTERIM.items():
-        found = conditions.find(held, interim)
-        if found is not None and found.get("status") == "True":
-            return End(type, found.get("reason", ""), found.get("message", ""))
+def _read_announced_result(job_conditions: Sequence[Object]) -> JobResult | None:
+    for final_type, interim in _INTERIM_CONDITIONS.items():
+        condition = conditions.find(job_conditions, interim)
+        if condition is not None and condition.get("status") == "True":
+            return JobResult(final_type, condition.get("reason", ""), condition.get("message", ""))
     return None
 
 
-def _failure(job: View, wanted: JobFacts, done: Tally, live: Sequence[View], now: float) -> End | None:
-    if done.fatal:
-        return End(FAILED, "PodFailurePolicy", done.fatal)
-    if done.failed > wanted.backoff_limit or _restarted_too_often(wanted, live):
-        return End(FAILED, "BackoffLimitExceeded", "Job has reached the specified backoff limit")
-    left = seconds_left(job, wanted, now)
-    if left is not None and left <= 0:
-        return End(FAILED, "DeadlineExceeded", "Job was active longer than specified deadline")
-    return _failed_indexes(wanted, done)
+def _check_failure(
+    job: View, job_info: JobInfo, pod_tally: PodTally, live: Sequence[View], now: float
+) -> JobResult | None:
+    if pod_tally.fatal:
+        return JobResult(FAILED, "PodFailurePolicy", pod_tally.fatal)
+    if pod_tally.failed > job_info.backoff_limit or _has_reached_restart_limit(job_info, live):
+        return JobResult(FAILED, "BackoffLimitExceeded", "Job has reached the specified backoff limit")
+    remaining = seconds_until_deadline(job, job_info, now)
+    if remaining is not None and remaining <= 0:
+        return JobResult(FAILED, "DeadlineExceeded", "Job was active longer than specified deadline")
+    return _check_failed_indexes(job_info, pod_tally)
 
 
-def _failed_indexes(wanted: JobFacts, done: Tally) -> End | None:
-    if not done.failed_indexes:
+def _check_failed_indexes(job_info: JobInfo, pod_tally: PodTally) -> JobResult | None:
+    if not pod_tally.failed_indexes:
         return None
-    if wanted.max_failed_indexes is not None and len(done.failed_indexes) > wanted.max_failed_indexes:
+    if job_info.max_failed_indexes is not None and len(pod_tally.failed_indexes) > job_info.max_failed_indexes:
         text = "Job has exceeded the specified maximal number of failed indexes"
-        return End(FAILED, "MaxFailedIndexesExceeded", text)
-    if wanted.success_rules and job_policy.success(wanted.success_rules, done.completed):
+        return JobResult(FAILED, "MaxFailedIndexesExceeded", text)
+    if job_info.success_rules and job_policy.match_success_policy(job_info.success_rules, pod_tally.completed):
         return None
-    if len(done.failed_indexes | done.completed) >= (wanted.completions or 0):
-        return End(FAILED, "FailedIndexes", "Job has failed indexes")
+    if len(pod_tally.failed_indexes | pod_tally.completed) >= (job_info.completions or 0):
+        return JobResult(FAILED, "FailedIndexes", "Job has failed indexes")
     return None
 
 
-def _success(wanted: JobFacts, done: Tally, live: Sequence[View]) -> End | None:
-    if wanted.indexed and wanted.success_rules:
-        message = job_policy.success(wanted.success_rules, done.completed)
+def _check_success(job_info: JobInfo, pod_tally: PodTally, live: Sequence[View]) -> JobResult | None:
+    if job_info.indexed and job_info.success_rules:
+        message = job_policy.match_success_policy(job_info.success_rules, pod_tally.completed)
         if message:
-            return End(COMPLETE, BY_POLICY, message)
-    if wanted.completions is None:
-        enough = done.succeeded > 0 and not live
+            return JobResult(COMPLETE, SUCCESS_POLICY_REASON, message)
+    if job_info.completions is None:
+        enough = pod_tally.succeeded > 0 and not live
     else:
-        enough = done.succeeded >= wanted.completions and not live
-    return End(COMPLETE, "CompletionsReached", "Reached expected number of succeeded pods") if enough else None
+        enough = pod_tally.succeeded >= job_info.completions and not live
+    return JobResult(COMPLETE, "CompletionsReached", "Reached expected number of succeeded pods") if enough else None
 
 
-def _restarted_too_often(wanted: JobFacts, live: Sequence[View]) -> bool:
+def _has_reached_restart_limit(job_info: JobInfo, live: Sequence[View]) -> bool:
     """Whether containers that restart in place have reached the back-off limit."""
-    if not wanted.restarts_in_place:
+    if not job_info.restarts_in_place:
         return False
     restarts = 0
     for view in live:
@@ -101,12 +106,12 @@ def _restarted_too_often(wanted: JobFacts, live: Sequence[View]) -> bool:
         if status.get("phase") in ("Running", "Pending"):
             for name in ("initContainerStatuses", "containerStatuses"):
                 restarts += sum(container.get("restartCount", 0) for container in status.get(name) or ())
-    return restarts > 0 if wanted.backoff_limit == 0 else restarts >= wanted.backoff_limit
+    return restarts > 0 if job_info.backoff_limit == 0 else restarts >= job_info.backoff_limit
 
 
-def seconds_left(job: View, wanted: JobFacts, now: float) -> float | None:
+def seconds_until_deadline(job: View, job_info: JobInfo, now: float) -> float | None:
     """Seconds until the active deadline; None if the Job has none or does not run."""
     started = job.status.get("startTime")
-    if wanted.deadline is None or wanted.suspended or not started:
+    if job_info.deadline is None or job_info.suspended or not started:
         return None
-    return parse_time(started) + wanted.deadline - now
+    return parse_time(started) + job_info.deadline - now

@@ -5,30 +5,30 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 
-def parse(text: str | None) -> set[int]:
-    found: set[int] = set()
-    for piece in (text or "").split(","):
-        first, _, last = piece.partition("-")
+def parse_indexes(text: str | None) -> set[int]:
+    indexes: set[int] = set()
+    for segment in (text or "").split(","):
+        first, _, last = segment.partition("-")
         if first:
-            found.update(range(int(first), int(last or first) + 1))
-    return found
+            indexes.update(range(int(first), int(last or first) + 1))
+    return indexes
 
 
-def text(indexes: Iterable[int]) -> str:
-    """Three or more consecutive indexes become a range."""
-    pieces: list[str] = []
+def format_indexes(indexes: Iterable[int]) -> str:
+    """Format indexes as text. Three or more consecutive indexes become a range."""
+    segments: list[str] = []
     run: list[int] = []
     for index in sorted(indexes):
         if run and index != run[-1] + 1:
-            pieces.append(_piece(run))
+            segments.append(_format_run(run))
             run = []
         run.append(index)
     if run:
-        pieces.append(_piece(run))
-    return ",".join(pieces)
+        segments.append(_format_run(run))
+    return ",".join(segments)
 
 
-def _piece(run: list[int]) -> str:
+def _format_run(run: list[int]) -> str:
     if len(run) < 3:
         return ",".join(map(str, run))
     return f"{run[0]}-{run[-1]}"

@@ -8,19 +8,19 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import SUCCEEDED, condition, pod
-from orchestrator.controllers.workloads.template import pod_object
+from orchestrator.controllers.machinery.pods import SUCCEEDED, find_pod_condition, get_pod_info
+from orchestrator.controllers.workloads.template import pod_from_template
 
-TRACKING = "batch.kubernetes.io/job-tracking"
+TRACKING_FINALIZER = "batch.kubernetes.io/job-tracking"
 """The finalizer that keeps an ended pod until it is counted."""
-INDEX = "batch.kubernetes.io/job-completion-index"
-INDEX_FAILURES = "batch.kubernetes.io/job-index-failure-count"
-INDEX_IGNORED = "batch.kubernetes.io/job-index-ignored-failure-count"
+COMPLETION_INDEX_KEY = "batch.kubernetes.io/job-completion-index"
+INDEX_FAILURES_ANNOTATION = "batch.kubernetes.io/job-index-failure-count"
+INDEX_IGNORED_ANNOTATION = "batch.kubernetes.io/job-index-ignored-failure-count"
 INDEX_VARIABLE = "JOB_COMPLETION_INDEX"
 MAX_HOSTNAME = 63
 
 
-class JobFacts(msgspec.Struct, frozen=True):
+class JobInfo(msgspec.Struct, frozen=True):
     """The spec of a Job, with defaults."""
 
     selector: Selector
@@ -40,12 +40,12 @@ class JobFacts(msgspec.Struct, frozen=True):
     managed_elsewhere: bool
 
 
-def facts(view: View) -> JobFacts:
+def read_job_info(view: View) -> JobInfo:
     spec = view.spec
     failure = (spec.get("podFailurePolicy") or {}).get("rules") or []
     per_index = spec.get("backoffLimitPerIndex")
     template = (spec.get("template") or {}).get("spec") or {}
-    return JobFacts(
+    return JobInfo(
         from_label_selector(spec.get("selector")),
         spec.get("parallelism", 1),
         spec.get("completions"),
@@ -63,87 +63,90 @@ def facts(view: View) -> JobFacts:
     )
 
 
-def job_selector(view: View) -> Selector:
-    return view.facts(facts).selector
+def get_job_selector(view: View) -> Selector:
+    return view.facts(read_job_info).selector
 
 
-def tracked(view: View) -> bool:
+def has_tracking_finalizer(view: View) -> bool:
     """Whether the pod still has the finalizer, which means that it is not counted."""
-    return TRACKING in view.meta.finalizers
+    return TRACKING_FINALIZER in view.meta.finalizers
 
 
-def index_of(view: View) -> int | None:
-    text = view.annotations.get(INDEX, "")
+def get_completion_index(view: View) -> int | None:
+    text = view.annotations.get(COMPLETION_INDEX_KEY, "")
     return int(text) if text.isdigit() else None
 
 
-def count_in(view: View, annotation: str) -> int:
+def read_count_annotation(view: View, annotation: str) -> int:
     text = view.annotations.get(annotation, "")
     return int(text) if text.isdigit() else 0
 
 
-def succeeded(view: View) -> bool:
-    return pod(view).phase == SUCCEEDED
+def has_pod_succeeded(view: View) -> bool:
+    return get_pod_info(view).phase == SUCCEEDED
 
 
-def ended(view: View) -> bool:
+def has_pod_ended(view: View) -> bool:
     """Whether no container of the pod runs: it has finished, or it is being deleted and no kubelet has to end it.
 
     A grace period of 0 is set by the kubelet when all containers have ended.
     """
-    held = pod(view)
-    return held.finished or (view.deleting and (not held.node or view.meta.deletionGracePeriodSeconds == 0))
+    pod_info = get_pod_info(view)
+    return pod_info.finished or (view.deleting and (not pod_info.node or view.meta.deletionGracePeriodSeconds == 0))
 
 
-def failed(view: View, wanted: JobFacts) -> bool:
-    """A pod that is being deleted counts as failed at once, unless replacements wait for its end."""
-    if succeeded(view):
+def counts_as_failed(view: View, job_info: JobInfo) -> bool:
+    """Whether the pod counts as failed. A pod that is being deleted counts as failed at once, unless replacements wait
+    for its end."""
+    if has_pod_succeeded(view):
         return False
-    return ended(view) or (view.deleting and not wanted.only_failed)
+    return has_pod_ended(view) or (view.deleting and not job_info.only_failed)
 
 
-def ended_at(view: View, now: float) -> float:
+def get_end_time(view: View, now: float) -> float:
     """When the last container ended, or the closest known time."""
-    moments = []
+    finish_times = []
     for status in view.status.get("containerStatuses") or ():
         finished = ((status.get("state") or {}).get("terminated") or {}).get("finishedAt")
         if finished:
-            moments.append(parse_time(finished))
-    if moments:
-        return max(moments)
-    held = condition(view, "Ready")
-    if held is not None and held.lastTransitionTime:
-        return parse_time(held.lastTransitionTime)
+            finish_times.append(parse_time(finished))
+    if finish_times:
+        return max(finish_times)
+    ready_condition = find_pod_condition(view, "Ready")
+    if ready_condition is not None and ready_condition.lastTransitionTime:
+        return parse_time(ready_condition.lastTransitionTime)
     return parse_time(view.meta.deletionTimestamp) if view.meta.deletionTimestamp else now
 
 
-def make_pod(owner: View, wanted: JobFacts, reference: Object, index: int | None, failures: tuple[int, int]) -> Object:
+def build_job_pod(
+    owner: View, job_info: JobInfo, reference: Object, index: int | None, failures: tuple[int, int]
+) -> Object:
     """A new pod; ``index`` None without indexes. ``failures``: the counted and ignored failures of the index."""
     template = owner.spec.get("template") or {}
     base = owner.name if index is None else f"{owner.name}-{index}"
-    made = pod_object(template, owner.namespace, reference, generate_name=f"{base[: MAX_HOSTNAME - 6]}-")
-    metadata = made["metadata"]
-    metadata["finalizers"] = [*metadata.get("finalizers", ()), TRACKING]
+    manifest = pod_from_template(template, owner.namespace, reference, generate_name=f"{base[: MAX_HOSTNAME - 6]}-")
+    metadata = manifest["metadata"]
+    metadata["finalizers"] = [*metadata.get("finalizers", ()), TRACKING_FINALIZER]
     if index is None:
-        return made
-    added = {INDEX: str(index)}
-    if wanted.index_limit is not None:
-        added[INDEX_FAILURES] = str(failures[0])
+        return manifest
+    added = {COMPLETION_INDEX_KEY: str(index)}
+    if job_info.index_limit is not None:
+        added[INDEX_FAILURES_ANNOTATION] = str(failures[0])
         if failures[1]:
-            added[INDEX_IGNORED] = str(failures[1])
+            added[INDEX_IGNORED_ANNOTATION] = str(failures[1])
     metadata["annotations"] = {**metadata.get("annotations", {}), **added}
-    metadata["labels"] = {**metadata.get("labels", {}), INDEX: str(index)}
-    spec = {**made["spec"], "hostname": f"{owner.name[: MAX_HOSTNAME - len(str(index)) - 1]}-{index}"}
+    metadata["labels"] = {**metadata.get("labels", {}), COMPLETION_INDEX_KEY: str(index)}
+    spec = {**manifest["spec"], "hostname": f"{owner.name[: MAX_HOSTNAME - len(str(index)) - 1]}-{index}"}
     for name in ("initContainers", "containers"):
         if spec.get(name):
-            spec[name] = [_with_index_variable(container) for container in spec[name]]
-    return {**made, "spec": spec}
+            spec[name] = [_add_index_variable(container) for container in spec[name]]
+    return {**manifest, "spec": spec}
 
 
-def _with_index_variable(container: Object) -> Object:
+def _add_index_variable(container: Object) -> Object:
     """The container with its index in an environment variable."""
-    stated = container.get("env") or []
-    if any(variable.get("name") == INDEX_VARIABLE for variable in stated):
+    env = container.get("env") or []
+    if any(variable.get("name") == INDEX_VARIABLE for variable in env):
         return container
-    source = {"fieldRef": {"apiVersion": "v1", "fieldPath": f"metadata.labels['{INDEX}']"}}
-    return {**container, "env": [*stated, {"name": INDEX_VARIABLE, "valueFrom": source}]}
+    source = {"fieldRef": {"apiVersion": "v1", "fieldPath": f"metadata.labels['{COMPLETION_INDEX_KEY}']"}}
+    return {**container, "env": [*env, {"name": INDEX_VARIABLE, "valueFrom": source}]}

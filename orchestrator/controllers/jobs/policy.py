@@ -13,28 +13,28 @@ from orchestrator.controllers.jobs import indexes as job_indexes
 COUNT, IGNORE, FAIL_JOB, FAIL_INDEX = "Count", "Ignore", "FailJob", "FailIndex"
 
 
-class Verdict(msgspec.Struct, frozen=True):
+class FailureVerdict(msgspec.Struct, frozen=True):
     action: str = COUNT
     message: str = ""
 
 
-COUNTED = Verdict()
+COUNT_VERDICT = FailureVerdict()
 
 
-def judge(rules: list[Object], view: View) -> Verdict:
+def match_failure_policy(rules: list[Object], view: View) -> FailureVerdict:
     """The action of the first rule that matches the failed pod; without one the failure counts."""
     for number, rule in enumerate(rules):
-        found = _matches(rule, view)
-        if found:
-            return Verdict(rule["action"], f"{found} matching {rule['action']} rule at index {number}")
-    return COUNTED
+        match_text = _describe_rule_match(rule, view)
+        if match_text:
+            return FailureVerdict(rule["action"], f"{match_text} matching {rule['action']} rule at index {number}")
+    return COUNT_VERDICT
 
 
-def _matches(rule: Object, view: View) -> str:
+def _describe_rule_match(rule: Object, view: View) -> str:
     """What matches the rule, as text for the message; "" if nothing does."""
     codes = rule.get("onExitCodes")
     if codes:
-        return _exit_code(codes, view)
+        return _describe_exit_code_match(codes, view)
     for pattern in rule.get("onPodConditions") or ():
         for condition in view.status.get("conditions") or ():
             if condition.get("type") == pattern["type"] and condition.get("status") == pattern.get("status", "True"):
@@ -42,26 +42,30 @@ def _matches(rule: Object, view: View) -> str:
     return ""
 
 
-def _exit_code(stated: Object, view: View) -> str:
+def _describe_exit_code_match(requirement: Object, view: View) -> str:
     status = view.status
     for container in [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]:
-        ended = (container.get("state") or {}).get("terminated")
-        name = stated.get("containerName")
-        if not ended or not ended.get("exitCode") or (name and name != container["name"]):
+        terminated = (container.get("state") or {}).get("terminated")
+        name = requirement.get("containerName")
+        if not terminated or not terminated.get("exitCode") or (name and name != container["name"]):
             continue
-        if (ended["exitCode"] in stated["values"]) == (stated["operator"] == "In"):
-            return f"Container {container['name']} for pod {view.key} failed with exit code {ended['exitCode']}"
+        if (terminated["exitCode"] in requirement["values"]) == (requirement["operator"] == "In"):
+            return f"Container {container['name']} for pod {view.key} failed with exit code {terminated['exitCode']}"
     return ""
 
 
-def success(rules: list[Object], done: Iterable[int]) -> str:
+def match_success_policy(rules: list[Object], completed: Iterable[int]) -> str:
     """The message for the first success policy rule that the succeeded indexes satisfy; "" if they satisfy none."""
-    held = set(done)
+    succeeded_indexes = set(completed)
     for number, rule in enumerate(rules):
-        stated = rule.get("succeededIndexes")
-        counted = held & job_indexes.parse(stated) if stated else held
-        wanted = rule.get("succeededCount")
-        enough = len(counted) >= wanted if wanted is not None else counted == job_indexes.parse(stated)
+        rule_indexes = rule.get("succeededIndexes")
+        counted = succeeded_indexes & job_indexes.parse_indexes(rule_indexes) if rule_indexes else succeeded_indexes
+        required_count = rule.get("succeededCount")
+        enough = (
+            len(counted) >= required_count
+            if required_count is not None
+            else counted == job_indexes.parse_indexes(rule_indexes)
+        )
         if counted and enough:
             return f"Matched rules at index {number}"
     return ""

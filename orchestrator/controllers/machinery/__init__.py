@@ -9,7 +9,7 @@
 | ``freshness`` | delays a key until the caches contain its own writes |
 | ``keys`` | which keys a change triggers |
 | ``ownership`` | owner references, adoption and release |
-| ``pods`` | facts about pods |
+| ``pods`` | information about pods |
 | ``standalone`` | runs controllers in a process without the daemon, and finds installed ones |
 | ``garbage`` | controller: deletes objects whose owners are gone |
 | ``crd`` | controller: establishes CustomResourceDefinitions and deletes their objects |

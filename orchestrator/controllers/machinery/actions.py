@@ -80,8 +80,10 @@ class Observed:
     def __getattr__(self, name: str) -> Sequence[View] | View | None:
         if name in self.caches:
             return self.of(name)
-        plural = next((held for held in self.caches if held in (f"{name}s", f"{name}es", f"{name[:-1]}ies")), None)
+        plural = next(
+            (resource for resource in self.caches if resource in (f"{name}s", f"{name}es", f"{name[:-1]}ies")), None
+        )
         if plural is None:
             raise AttributeError(f"expected one of the owned resources {sorted(self.caches)}, found {name!r}")
-        found = self.of(plural)
-        return found[0] if found else None
+        owned = self.of(plural)
+        return owned[0] if owned else None

@@ -9,24 +9,29 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from orchestrator.api.apiregistration import AUTOMANAGED, built_in_services, is_obsolete, local_service
+from orchestrator.api.apiregistration import (
+    AUTOMANAGED,
+    build_built_in_api_services,
+    build_local_api_service,
+    is_obsolete,
+)
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client.definitions import definition_of
+from orchestrator.client.definitions import get_definition_summary
 from orchestrator.client.kinds import APISERVICES, CUSTOMRESOURCEDEFINITIONS
-from orchestrator.client.protocol import Want
+from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.requests import create, delete
 from orchestrator.client.view import View
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.controllers.machinery.keys import Watched, own_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, refusals, retry
+from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, retry
 
 
-def services_of(definition: View) -> Iterable[str]:
+def list_api_service_names(definition: View) -> Iterable[str]:
     """Index: the names of the APIServices of an established definition."""
-    found = definition_of(definition)
-    if "Established" not in found.holds:
+    summary = get_definition_summary(definition)
+    if "Established" not in summary.holds:
         return ()
-    return [f"{each.name}.{found.group}" for each in found.versions if each.served]
+    return [f"{version.name}.{summary.group}" for version in summary.versions if version.served]
 
 
 BY_SERVICE = "served-as"
@@ -36,31 +41,37 @@ class ApiServices(Controller, kind=APISERVICES):
     def watches(self) -> list[Watched]:
         return [
             Watched(APISERVICES, own_keys),
-            Watched(CUSTOMRESOURCEDEFINITIONS, self._names, {BY_SERVICE: services_of}),
+            Watched(CUSTOMRESOURCEDEFINITIONS, self._keys_for_definition, {BY_SERVICE: list_api_service_names}),
         ]
 
-    def _names(self, old: View | None, new: View | None) -> Iterable[str]:
-        before, after = (set(services_of(view)) if view is not None else set() for view in (old, new))
+    def _keys_for_definition(self, old: View | None, new: View | None) -> Iterable[str]:
+        before, after = (set(list_api_service_names(view)) if view is not None else set() for view in (old, new))
         return before ^ after
 
     async def reconcile(self, key: str) -> Outcome:
-        held = self.cache(APISERVICES).get_key(key)
-        if held is not None and held.labels.get(AUTOMANAGED) != "true" and not is_obsolete(held.labels, held.spec):
+        existing = self.cache(APISERVICES).get_key(key)
+        if (
+            existing is not None
+            and existing.labels.get(AUTOMANAGED) != "true"
+            and not is_obsolete(existing.labels, existing.spec)
+        ):
             return DONE
-        wanted = self._wanted(key)
-        if (held is None) is (wanted is None):
+        desired = self._build_desired_service(key)
+        if (existing is None) is (desired is None):
             return DONE
-        if wanted is None:
-            assert held is not None
-            request = delete(APISERVICES, key, revision=held.revision)  # a user may have given it a Service since
+        if desired is None:
+            assert existing is not None
+            request = delete(APISERVICES, key, revision=existing.revision)  # a user may have given it a Service since
         else:
-            request = create(APISERVICES, wanted, want=Want.REVISION)
-        refused = refusals(await self.write(key, APISERVICES, [request]))
-        lasting = [message for _, reason, message in refused if reason not in ("AlreadyExists", "NotFound", "Conflict")]
-        return retry(lasting[0]) if lasting else DONE
+            request = create(APISERVICES, desired, want=ResponseDetail.REVISION)
+        failures = list_failed_writes(await self.write(key, APISERVICES, [request]))
+        persistent = [
+            message for _, reason, message in failures if reason not in ("AlreadyExists", "NotFound", "Conflict")
+        ]
+        return retry(persistent[0]) if persistent else DONE
 
-    def _wanted(self, name: str) -> Object | None:
+    def _build_desired_service(self, name: str) -> Object | None:
         if self.cache(CUSTOMRESOURCEDEFINITIONS).count(BY_SERVICE, name):
             version, _, group = name.partition(".")
-            return local_service(group, version)
-        return built_in_services().get(name)
+            return build_local_api_service(group, version)
+        return build_built_in_api_services().get(name)

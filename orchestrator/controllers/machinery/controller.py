@@ -9,13 +9,13 @@ from typing import Any, ClassVar
 import msgspec
 
 from orchestrator.apimachinery import conditions
-from orchestrator.client.kinds import Kind, kind_for, kind_of
+from orchestrator.client.kinds import Kind, find_kind, parse_kind
 from orchestrator.client.requests import delete, patch
 from orchestrator.client.view import View
 from orchestrator.controllers.machinery import actions
 from orchestrator.controllers.machinery.keys import Watched, own_keys, owner_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, refusals, requeue_after, retry
-from orchestrator.controllers.machinery.ownership import controller_reference
+from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.machinery.ownership import build_controller_reference
 from orchestrator.controllers.machinery.reconciler import Reconciler
 
 MIN_REQUEUE_SECONDS = 1.0
@@ -39,11 +39,11 @@ class Controller(Reconciler):
     def __init_subclass__(cls, kind: Kind | str | None = None, **options: Any) -> None:
         super().__init_subclass__(**options)
         if kind is not None:
-            cls.kind = kind_of(kind) if isinstance(kind, str) else kind
+            cls.kind = parse_kind(kind) if isinstance(kind, str) else kind
 
     def watches(self) -> Sequence[Watched]:
         """The controller's own kind and the kinds in ``owns``."""
-        owned = [kind_of(kind) if isinstance(kind, str) else kind for kind in self.owns]
+        owned = [parse_kind(kind) if isinstance(kind, str) else kind for kind in self.owns]
         return [Watched(self.kind, own_keys), *(Watched(kind, owner_keys(self.kind)) for kind in owned)]
 
     def plan(self, obj: View, observed: Any, now: datetime) -> actions.Action | tuple[actions.Action, ...] | None:
@@ -62,44 +62,48 @@ class Controller(Reconciler):
         if not view.deleting and self.finalizer and self.finalizer not in view.meta.finalizers:
             return await self._set_finalizers(key, view, [*view.meta.finalizers, self.finalizer])
         observed = actions.Observed(
-            view.uid, {held.kind.resource: held for held in self.caches.values() if held.kind != self.kind}
+            view.uid, {cache.kind.resource: cache for cache in self.caches.values() if cache.kind != self.kind}
         )
         now = self.now()
         decide = self.cleanup if view.deleting else self.plan
         planned = decide(view, observed, datetime.fromtimestamp(now, UTC))
-        made = () if planned is None else planned if isinstance(planned, tuple) else (planned,)
-        outcome = await self._perform(key, view, made, now)
+        planned_actions = () if planned is None else planned if isinstance(planned, tuple) else (planned,)
+        outcome = await self._perform_actions(key, view, planned_actions, now)
         if view.deleting and outcome == DONE:
-            kept = [name for name in view.meta.finalizers if name != self.finalizer]
-            return await self._set_finalizers(key, view, kept)
+            other_finalizers = [name for name in view.meta.finalizers if name != self.finalizer]
+            return await self._set_finalizers(key, view, other_finalizers)
         return outcome
 
     async def _set_finalizers(self, key: str, view: View, finalizers: list[str]) -> Outcome:
         change = {"metadata": {"resourceVersion": str(view.revision), "finalizers": finalizers or None}}
-        refused = refusals(await self.write(key, self.kind, [patch(self.kind, view.name, view.namespace, change)]))
-        return retry(refused[0][2]) if refused and refused[0][1] != "NotFound" else DONE
+        failures = list_failed_writes(
+            await self.write(key, self.kind, [patch(self.kind, view.name, view.namespace, change)])
+        )
+        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
 
-    async def _perform(self, key: str, view: View, planned: tuple[Any, ...], now: float) -> Outcome:
+    async def _perform_actions(self, key: str, view: View, planned: tuple[Any, ...], now: float) -> Outcome:
         outcome = DONE
         for action in planned:
             match action:
                 case actions.Apply(obj, owned):
-                    await self._apply(key, view, obj, owned)
+                    await self._apply_object(key, view, obj, owned)
                 case actions.Delete(target):
-                    kind = self._kind_of(target.rest)
+                    kind = self._resolve_kind(target.rest)
                     request = delete(kind, target.name, target.namespace, uid=target.uid)
                     self.expect(key, kind, (await self.client.request(request)).revision)
                 case actions.SetStatus(status):
                     await self._patch_status(key, view, status)
-                case actions.SetCondition(type, holds, reason, text):
-                    held = view.status.get("conditions") or ()
-                    made = conditions.put(held, conditions.make(type, holds, reason, text, now))
-                    if made != list(held):
-                        await self._patch_status(key, view, {"conditions": made})
+                case actions.SetCondition(condition_type, holds, reason, text):
+                    old_conditions = view.status.get("conditions") or ()
+                    new_conditions = conditions.put(
+                        old_conditions, conditions.make(condition_type, holds, reason, text, now)
+                    )
+                    if new_conditions != list(old_conditions):
+                        await self._patch_status(key, view, {"conditions": new_conditions})
                 case actions.Emit(reason, text, warning):
-                    self.event(self._kind_of(view.rest), view, reason, text, warning=warning)
-                case actions.RequeueAt(moment):
-                    outcome = requeue_after(max(MIN_REQUEUE_SECONDS, moment.timestamp() - now))
+                    self.event(self._resolve_kind(view.rest), view, reason, text, warning=warning)
+                case actions.RequeueAt(requeue_time):
+                    outcome = requeue_after(max(MIN_REQUEUE_SECONDS, requeue_time.timestamp() - now))
                 case actions.RequeueAfter(delay):
                     outcome = requeue_after(delay.total_seconds())
         return outcome
@@ -109,20 +113,20 @@ class Controller(Reconciler):
         written = await self.client.patch(self.kind, view.name, view.namespace, change, subresource="status")
         self.expect(key, self.kind, int(written["metadata"]["resourceVersion"]))
 
-    async def _apply(self, key: str, view: View, obj: Any, owned: bool) -> None:
+    async def _apply_object(self, key: str, view: View, obj: Any, owned: bool) -> None:
         metadata = {"namespace": view.namespace, **obj.get("metadata", {})}
         if owned:
-            metadata["ownerReferences"] = [controller_reference(view)]
-        kind = self._kind_of(obj)
+            metadata["ownerReferences"] = [build_controller_reference(view)]
+        kind = self._resolve_kind(obj)
         written = await self.client.apply(kind, {**obj, "metadata": metadata}, manager=self.manager)
         self.expect(key, kind, int(written["metadata"]["resourceVersion"]))
 
-    def _kind_of(self, obj: Mapping[str, Any]) -> Kind:
+    def _resolve_kind(self, obj: Mapping[str, Any]) -> Kind:
         """The kind of an object: a built-in one, one that this controller watches, or else with a guessed plural."""
         api_version, name = obj["apiVersion"], obj["kind"]
-        known = kind_for(api_version, name)
-        if known is not None:
-            return known
+        built_in = find_kind(api_version, name)
+        if built_in is not None:
+            return built_in
         group, _, version = api_version.rpartition("/")
         for cache in self.caches.values():
             if (cache.kind.group, cache.kind.version) == (group, version):

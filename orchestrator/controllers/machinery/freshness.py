@@ -20,7 +20,7 @@ STALE_SECONDS = 0.25
 """Delay before the caches are checked again for a key that waits for them."""
 
 
-class Freshness:
+class FreshnessTracker:
     """The revisions that ``caches`` (by the kind's label, shared with the controller) must reach, for each key."""
 
     def __init__(self, client: Client, informers: Informers, kind: Kind, caches: dict[str, Cache]) -> None:
@@ -30,24 +30,26 @@ class Freshness:
         self._caches = caches
         self._expected: dict[str, dict[str, int]] = {}
         """By key, then by the label of a kind: the revision that the kind's cache must reach."""
-        self._unanswered: set[str] = set()
-        """Keys with a write that may or may not have been done, because its answer was lost."""
+        self._lost_response_keys: set[str] = set()
+        """Keys with a write that may or may not have been done, because its response was lost."""
 
     def expect(self, key: str, kind: Kind, revision: int) -> None:
-        """``key`` wrote an object of ``kind`` at ``revision``: its next reconcile waits until the cache has it."""
+        """Record that ``key`` wrote an object of ``kind`` at ``revision``: its next reconcile waits until the cache has
+        the write."""
         label = kind.label
         cache = self._caches.get(label)
         if cache is not None and revision > cache.revision:
             expected = self._expected.setdefault(key, {})
             expected[label] = max(revision, expected.get(label, 0))
 
-    def lost_answer(self, key: str) -> None:
-        """A write of ``key`` got no answer: its next reconcile waits until the caches catch up with the server."""
-        self._unanswered.add(key)
+    def record_lost_response(self, key: str) -> None:
+        """Record that a write of ``key`` got no response: its next reconcile waits until the caches catch up with the
+        server."""
+        self._lost_response_keys.add(key)
 
-    async def reached(self, key: str) -> bool:
+    async def is_fresh(self, key: str) -> bool:
         """Whether the caches contain everything that ``key`` wrote."""
-        if key in self._unanswered and not await self.expect_latest(key):
+        if key in self._lost_response_keys and not await self.expect_latest(key):
             return False
         expected = self._expected.get(key)
         if expected is None:
@@ -63,7 +65,7 @@ class Freshness:
             response = await self._client.request(list_(self._kind, options=Options(limit=1)))
         except (StatusError, TransportError):
             return False
-        self._unanswered.discard(key)
+        self._lost_response_keys.discard(key)
         for cache in self._caches.values():
             self.expect(key, cache.kind, response.revision)
             self._informers.hasten(cache.kind)
@@ -73,5 +75,5 @@ class Freshness:
         """Return when all caches contain what the server had at the time of the call, retrying until it answers."""
         while not await self.expect_latest(""):
             await clock.sleep(STALE_SECONDS)
-        while not await self.reached(""):
+        while not await self.is_fresh(""):
             await clock.sleep(STALE_SECONDS)

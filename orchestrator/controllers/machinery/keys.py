@@ -32,36 +32,36 @@ def owner_keys(kind: Kind, reads: Callable[[View], object] | None = None) -> Key
     ``reads`` is passed on to ``OwnerKeys``.
     """
 
-    def keys(old: View | None, new: View | None) -> Iterable[str]:
-        found = [owner_key(view, kind) for view in (new, old) if view is not None]
-        return dict.fromkeys(key for key in found if key)
+    def keys_for_change(old: View | None, new: View | None) -> Iterable[str]:
+        candidates = [owner_key(view, kind) for view in (new, old) if view is not None]
+        return dict.fromkeys(key for key in candidates if key)
 
-    return OwnerKeys(kind.kind, lambda view: owner_key(view, kind), keys, reads)
+    return OwnerKeys(kind.kind, lambda view: owner_key(view, kind), keys_for_change, reads)
 
 
 def workload_keys(kind: Kind, workloads: Callable[[], Cache], selector: Callable[[View], Selector]) -> Keys:
     """Like ``owner_keys``; for an orphan also the keys of all workloads of ``kind`` whose selector matches it."""
 
-    def keys(old: View | None, new: View | None) -> Iterable[str]:
-        found = dict.fromkeys(owner_key(view, kind) for view in (new, old) if view is not None)
+    def keys_for_change(old: View | None, new: View | None) -> Iterable[str]:
+        matched = dict.fromkeys(owner_key(view, kind) for view in (new, old) if view is not None)
         if new is not None and new.owner is None and not new.deleting:
             for candidate in workloads().list(new.namespace):
                 if candidate.facts(selector).matches(new.labels):
-                    found[candidate.key] = None
-        found.pop("", None)
-        return found
+                    matched[candidate.key] = None
+        matched.pop("", None)
+        return matched
 
-    return OwnerKeys(kind.kind, lambda view: owner_key(view, kind), keys)
+    return OwnerKeys(kind.kind, lambda view: owner_key(view, kind), keys_for_change)
 
 
 def owner_key(view: View, kind: Kind) -> str:
     """The key of the object's controller; "" when it has none of ``kind``."""
     owner = view.owner
-    if owner is None or (owner.kind != kind.kind if kind.kind else not _in_group(owner.apiVersion, kind)):
+    if owner is None or (owner.kind != kind.kind if kind.kind else not _is_in_group(owner.apiVersion, kind)):
         return ""
     namespace = view.meta.namespace
     return f"{namespace}/{owner.name}" if kind.namespaced and namespace else owner.name
 
 
-def _in_group(api_version: str, kind: Kind) -> bool:
+def _is_in_group(api_version: str, kind: Kind) -> bool:
     return api_version.rpartition("/")[0] == kind.group

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from orchestrator.client.client import status_of
+from orchestrator.client.client import decode_status
 from orchestrator.client.protocol import Response
 
 
@@ -27,11 +27,11 @@ def retry(reason: str) -> Outcome:
     return Outcome(retry=True, reason=reason)
 
 
-def refusals(responses: list[Response]) -> list[tuple[int, str, str]]:
+def list_failed_writes(responses: list[Response]) -> list[tuple[int, str, str]]:
     """Position, reason and message of each write of a batch that the server refused."""
-    found = []
+    failures = []
     for position, response in enumerate(responses):
         if response.code >= 400:
-            status = status_of(response)
-            found.append((position, str(status.get("reason", "")), str(status.get("message", ""))))
-    return found
+            status = decode_status(response)
+            failures.append((position, str(status.get("reason", "")), str(status.get("message", ""))))
+    return failures

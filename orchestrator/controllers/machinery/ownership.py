@@ -11,48 +11,51 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.cache import Selector
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import Kind
-from orchestrator.client.protocol import Request, Want
+from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import patch
 from orchestrator.client.view import View
 
 
-class Claim(msgspec.Struct, frozen=True):
+class OwnershipClaim(msgspec.Struct, frozen=True):
     mine: list[View]
     adopt: list[View]
     """Orphans that match the selector; they are owned once their reference is written."""
     release: list[View]
 
 
-def claim(owner: View, selector: Selector, owned: Iterable[View], orphaned: Iterable[View]) -> Claim:
-    """Pure. An owner that is being deleted adopts nothing; objects being deleted are neither adopted nor released."""
-    mine, release, adopt = [], [], []
-    last: dict[str, str] | None = None
+def claim_objects(owner: View, selector: Selector, owned: Iterable[View], orphaned: Iterable[View]) -> OwnershipClaim:
+    """Decide which objects an owner keeps, adopts and releases. Pure.
+
+    An owner that is being deleted adopts nothing; objects being deleted are neither adopted nor released.
+    """
+    matching, release, adopt = [], [], []
+    last_labels: dict[str, str] | None = None
     matches = False
     for view in owned:
-        if view.meta.labels is not last or last is None:  # objects from one template share their labels
-            last = view.meta.labels
+        if view.meta.labels is not last_labels or last_labels is None:  # objects from one template share their labels
+            last_labels = view.meta.labels
             matches = selector.matches(view.labels)
         if matches:
-            mine.append(view)
+            matching.append(view)
         elif not view.deleting and not owner.deleting:
             release.append(view)
     if not owner.deleting:
         adopt = [view for view in orphaned if not view.deleting and selector.matches(view.labels)]
-    return Claim(mine, adopt, release)
+    return OwnershipClaim(matching, adopt, release)
 
 
 async def still_exists(client: Client, kind: Kind, owner: View) -> bool:
     """Ask the server, not the cache, before adopting: a deleted owner must not adopt."""
     try:
         live = await client.get(kind, owner.name, owner.namespace)
-    except StatusError as refused:
-        if refused.code == 404:
+    except StatusError as error:
+        if error.code == 404:
             return False
         raise
     return live["metadata"]["uid"] == owner.uid and "deletionTimestamp" not in live["metadata"]
 
 
-def controller_reference(view: View) -> Object:
+def build_controller_reference(view: View) -> Object:
     """The owner reference that makes ``view`` the controller of another object."""
     rest = view.rest
     return {
@@ -65,16 +68,18 @@ def controller_reference(view: View) -> Object:
     }
 
 
-def adopt_request(kind: Kind, view: View, reference: Object) -> Request:
-    references = [held for held in view.metadata.get("ownerReferences", []) if held["uid"] != reference["uid"]]
-    return _rewrite(kind, view, [*references, reference])
+def build_adopt_request(kind: Kind, view: View, reference: Object) -> Request:
+    references = [
+        existing for existing in view.metadata.get("ownerReferences", []) if existing["uid"] != reference["uid"]
+    ]
+    return _build_owner_references_patch(kind, view, [*references, reference])
 
 
-def release_request(kind: Kind, view: View, owner_uid: str) -> Request:
-    references = [held for held in view.metadata.get("ownerReferences", []) if held["uid"] != owner_uid]
-    return _rewrite(kind, view, references)
+def build_release_request(kind: Kind, view: View, owner_uid: str) -> Request:
+    references = [existing for existing in view.metadata.get("ownerReferences", []) if existing["uid"] != owner_uid]
+    return _build_owner_references_patch(kind, view, references)
 
 
-def _rewrite(kind: Kind, view: View, references: list[Object]) -> Request:
+def _build_owner_references_patch(kind: Kind, view: View, references: list[Object]) -> Request:
     metadata = {"uid": view.uid, "resourceVersion": str(view.revision), "ownerReferences": references or None}
-    return patch(kind, view.name, view.namespace, {"metadata": metadata}, want=Want.REVISION)
+    return patch(kind, view.name, view.namespace, {"metadata": metadata}, want=ResponseDetail.REVISION)

@@ -1,4 +1,4 @@
-"""Facts about pods: the fields of status and spec that controllers use, decoded once for each view. Pure."""
+"""Information about pods: the fields of status and spec that controllers use, decoded once for each view. Pure."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from orchestrator.client.cache import index_of_metadata, index_of_spec
 from orchestrator.client.view import View
 
 PENDING, RUNNING, SUCCEEDED, FAILED, UNKNOWN = "Pending", "Running", "Succeeded", "Failed", "Unknown"
-MAX_READ = 2048
+MAX_CACHED_PARTS = 2048
 """Maximum of cached specs, and of cached statuses of pods that do not run yet: replicas share them."""
-ADDRESS = msgspec.msgpack.encode("podIP")
+POD_IP_KEY = msgspec.msgpack.encode("podIP")
 """The encoded field name ``podIP``. A status that contains it is unique to its pod, so it is not worth caching."""
-DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
+DELETION_COST_ANNOTATION = "controller.kubernetes.io/pod-deletion-cost"
 
 
-class Condition(msgspec.Struct, frozen=True, gc=False):
+class PodCondition(msgspec.Struct, frozen=True, gc=False):
     type: str
     status: str = "Unknown"
     lastTransitionTime: str | None = None
@@ -27,7 +27,7 @@ class Condition(msgspec.Struct, frozen=True, gc=False):
     message: str = ""
 
 
-class Container(msgspec.Struct, frozen=True, gc=False):
+class ContainerStatus(msgspec.Struct, frozen=True, gc=False):
     restartCount: int = 0
 
 
@@ -38,10 +38,10 @@ class PodIP(msgspec.Struct, frozen=True, gc=False):
 class _Status(msgspec.Struct, frozen=True):
     phase: str = PENDING
     reason: str = ""
-    conditions: tuple[Condition, ...] = ()
+    conditions: tuple[PodCondition, ...] = ()
     podIP: str = ""
     podIPs: tuple[PodIP, ...] = ()
-    containerStatuses: tuple[Container, ...] = ()
+    containerStatuses: tuple[ContainerStatus, ...] = ()
 
 
 class _Spec(msgspec.Struct, frozen=True):
@@ -50,11 +50,11 @@ class _Spec(msgspec.Struct, frozen=True):
     subdomain: str = ""
 
 
-class _Rest(msgspec.Struct, frozen=True):
+class _PodBody(msgspec.Struct, frozen=True):
     spec: _Spec
 
 
-class Pod(msgspec.Struct, frozen=True, gc=False):
+class PodInfo(msgspec.Struct, frozen=True, gc=False):
     node: str
     phase: str
     ready: bool
@@ -69,25 +69,25 @@ class Pod(msgspec.Struct, frozen=True, gc=False):
 
 
 _decode_status = msgspec.msgpack.Decoder(_Status).decode
-_decode_rest = lru_cache(MAX_READ)(msgspec.msgpack.Decoder(_Rest).decode)
-_NEW = _Status()
+_decode_rest = lru_cache(MAX_CACHED_PARTS)(msgspec.msgpack.Decoder(_PodBody).decode)
+_EMPTY_STATUS = _Status()
 
 
-def _derive(view: View) -> Pod:
+def _derive_pod_info(view: View) -> PodInfo:
     status = view.encoded.status
-    return (_read if ADDRESS in status else _read_cached)(status, view.encoded.rest)
+    return (_decode_pod_info if POD_IP_KEY in status else _decode_pod_info_cached)(status, view.encoded.rest)
 
 
-def _read(encoded_status: bytes, rest: bytes) -> Pod:
-    status = _decode_status(encoded_status) if encoded_status else _NEW
+def _decode_pod_info(encoded_status: bytes, rest: bytes) -> PodInfo:
+    status = _decode_status(encoded_status) if encoded_status else _EMPTY_STATUS
     ready, since = False, 0.0
     for condition in status.conditions:
         if condition.type == "Ready":
             ready = condition.status == "True"
             since = parse_time(condition.lastTransitionTime) if condition.lastTransitionTime else 0.0
-    ips = tuple([intern(held.ip) for held in status.podIPs]) or ((intern(status.podIP),) if status.podIP else ())
+    ips = tuple([intern(pod_ip.ip) for pod_ip in status.podIPs]) or ((intern(status.podIP),) if status.podIP else ())
     spec = _decode_rest(rest).spec
-    return Pod(
+    return PodInfo(
         node=intern(spec.nodeName),
         phase=intern(status.phase),
         ready=ready,
@@ -101,50 +101,50 @@ def _read(encoded_status: bytes, rest: bytes) -> Pod:
     )
 
 
-_read_cached = lru_cache(MAX_READ)(_read)
+_decode_pod_info_cached = lru_cache(MAX_CACHED_PARTS)(_decode_pod_info)
 
 
-def condition(view: View, type: str) -> Condition | None:
+def find_pod_condition(view: View, condition_type: str) -> PodCondition | None:
     """The pod's status condition of this type. Not cached."""
     status = view.encoded.status
-    found = _decode_status(status).conditions if status else ()
-    return next((held for held in found if held.type == type), None)
+    pod_conditions = _decode_status(status).conditions if status else ()
+    return next((candidate for candidate in pod_conditions if candidate.type == condition_type), None)
 
 
-def pod(view: View) -> Pod:
-    return view.facts(_derive)
+def get_pod_info(view: View) -> PodInfo:
+    return view.facts(_derive_pod_info)
 
 
-def active(view: View) -> bool:
+def is_pod_active(view: View) -> bool:
     """Neither finished nor being deleted: such pods count as replicas."""
-    return view.meta.deletionTimestamp is None and not pod(view).finished
+    return view.meta.deletionTimestamp is None and not get_pod_info(view).finished
 
 
-def available(held: Pod, min_ready_seconds: int, now: float) -> bool:
+def is_pod_available(pod_info: PodInfo, min_ready_seconds: int, now: float) -> bool:
     """Ready for at least ``min_ready_seconds``."""
-    return held.ready and (
-        min_ready_seconds == 0 or (held.ready_since > 0 and held.ready_since + min_ready_seconds <= now)
+    return pod_info.ready and (
+        min_ready_seconds == 0 or (pod_info.ready_since > 0 and pod_info.ready_since + min_ready_seconds <= now)
     )
 
 
-def created_at(view: View) -> float:
+def get_creation_time(view: View) -> float:
     text = view.meta.creationTimestamp
     return parse_time(text) if text else 0.0
 
 
-def deletion_cost(view: View) -> int:
+def get_deletion_cost(view: View) -> int:
     if not view.meta.annotations:
         return 0
     try:
-        return int(view.annotations.get(DELETION_COST, "0"))
+        return int(view.annotations.get(DELETION_COST_ANNOTATION, "0"))
     except ValueError:
         return 0
 
 
 @index_of_spec
-def by_node(view: View) -> tuple[str, ...]:
+def index_by_node(view: View) -> tuple[str, ...]:
     """Index: the pods of a node."""
-    node = pod(view).node
+    node = get_pod_info(view).node
     return (node,) if node else ()
 
 
@@ -152,7 +152,7 @@ BY_NODE = "spec.nodeName"
 
 
 @index_of_metadata
-def orphans(view: View) -> tuple[str, ...]:
+def index_orphans(view: View) -> tuple[str, ...]:
     """Index: the pods of a namespace that no controller owns."""
     return (view.namespace,) if view.owner is None else ()
 

@@ -5,9 +5,9 @@ The result is a list of warnings in the status. It has no influence on what the 
 
 from __future__ import annotations
 
-from orchestrator.api.custom.catalog import Catalog
-from orchestrator.api.schema import schema
-from orchestrator.api.type_checking import expression_warnings
+from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.api.schema import load_schema
+from orchestrator.api.type_checking import collect_expression_warnings
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, VALIDATINGADMISSIONPOLICIES
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.controllers.machinery.keys import Watched, own_keys
@@ -28,13 +28,13 @@ class PolicyTypes(Controller, kind=VALIDATINGADMISSIONPOLICIES):
         generation = policy.meta.generation
         if (policy.status.get("observedGeneration") or 0) >= generation:
             return DONE
-        warnings = expression_warnings({"spec": policy.spec}, self._kinds())
+        warnings = collect_expression_warnings({"spec": policy.spec}, self._build_catalog())
         checked = {"expressionWarnings": warnings or None}
         await self._patch_status(key, policy, {"observedGeneration": generation, "typeChecking": checked})
         return DONE
 
-    def _kinds(self) -> Catalog:
-        kinds = Catalog(schema())
+    def _build_catalog(self) -> ResourceCatalog:
+        kinds = ResourceCatalog(load_schema())
         for view in self.cache(CUSTOMRESOURCEDEFINITIONS).list():
             kinds.put(view.object)
         return kinds

@@ -21,15 +21,15 @@ from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import Kind
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.protocol import Request, Response
-from orchestrator.client.recorder import NORMAL, WARNING, Recorder, involved
+from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, build_involved_object
 from orchestrator.client.subscription import no_keys
 from orchestrator.client.view import View
-from orchestrator.client.workqueue import Item, QueueStatistics, WorkQueue
-from orchestrator.controllers.machinery.freshness import STALE_SECONDS, Freshness
+from orchestrator.client.workqueue import QueueStatistics, WorkItem, WorkQueue
+from orchestrator.controllers.machinery.freshness import STALE_SECONDS, FreshnessTracker
 from orchestrator.controllers.machinery.keys import Watched
 from orchestrator.controllers.machinery.outcome import Outcome, retry
 
-MAX_PACED = 4096
+MAX_PACED_KEYS = 4096
 """When ``_last_run`` has more keys than this, entries older than ``pace_seconds`` are removed."""
 SHORT_DELAY_SECONDS = 1.0
 """A requeue with a shorter delay counts as the same work, postponed, so its trace keeps the original causes."""
@@ -54,16 +54,16 @@ class Reconciler(Actor):
     pace_seconds: ClassVar[float] = 0.0
     """Minimum time between two reconciles of one key: changes in between are handled by the later one together."""
 
-    def __init__(self, client: Client, informers: Informers, recorder: Recorder | None = None) -> None:
+    def __init__(self, client: Client, informers: Informers, recorder: EventRecorder | None = None) -> None:
         self.client = client
         self.informers = informers
-        self.recorder = recorder or Recorder(None)
+        self.recorder = recorder or EventRecorder(None)
         self.caches: dict[str, Cache] = {}
         """The caches by the label of their kind."""
-        self._freshness = Freshness(client, informers, self.kind, self.caches)
+        self._freshness = FreshnessTracker(client, informers, self.kind, self.caches)
         self._last_run: dict[str, float] = {}
         """When each key was last reconciled; filled only if ``pace_seconds`` is set."""
-        self._running = 0
+        self._running_workers = 0
         self._synced = False
         self._catching_up = False
         """True after a restart, while the caches may still lack writes of the previous instance."""
@@ -100,9 +100,9 @@ class Reconciler(Actor):
         try:
             responses = await self.client.batch(writes)
         except TransportError:
-            self._freshness.lost_answer(key)
+            self._freshness.record_lost_response(key)
             raise
-        self.expect(key, kind, max((revision_of(response) for response in responses), default=0))
+        self.expect(key, kind, max((get_committed_revision(response) for response in responses), default=0))
         return responses
 
     def expect(self, key: str, kind: Kind, revision: int) -> None:
@@ -114,7 +114,7 @@ class Reconciler(Actor):
 
     def event(self, kind: Kind, view: View, reason: str, message: str, *, warning: bool = False) -> None:
         """Record a Kubernetes Event about ``view``."""
-        self.recorder.event(involved(kind, view), WARNING if warning else NORMAL, reason, message)
+        self.recorder.event(build_involved_object(kind, view), WARNING if warning else NORMAL, reason, message)
 
     def statistics(self) -> ControllerStatistics:
         return ControllerStatistics(
@@ -127,33 +127,33 @@ class Reconciler(Actor):
         self.queue = WorkQueue(self.context.clock, self._start_worker)
         if self.informers.knows(self.context.ref):
             self._catching_up = True
-            self.context.task(self._catch_up(), "catch up")
-        reads, watches, me = self.reads(), self.watches(), self.context.ref
+            self.context.task(self._catch_up_after_restart(), "catch up")
+        reads, watches, self_ref = self.reads(), self.watches(), self.context.ref
         for kind, indexes in [*reads.items(), *((watched.kind, watched.indexes) for watched in watches)]:
             self.caches[kind.label] = await self.informers.cache(kind, indexes)
         # Key functions read from the caches, so all caches must exist before the first subscription calls one.
         for kind in reads:
-            await self.informers.subscribe(kind, me, no_keys, tag="reads")
+            await self.informers.subscribe(kind, self_ref, no_keys, tag="reads")
         for number, watched in enumerate(watches):
-            await self.informers.subscribe(watched.kind, me, watched.keys, tag=str(number))
+            await self.informers.subscribe(watched.kind, self_ref, watched.keys, tag=str(number))
 
     async def receive(self, message: Enqueue) -> Any:
         if isinstance(message, Enqueue):  # A subclass may pass on any message that it does not handle itself.
             for key, causes in zip(message.keys, message.causes, strict=True):
                 self.queue.add(key, causes)
             if not self._synced:
-                self._begin()
+                self._start_workers_if_synced()
         return None
 
     async def stop(self, exit: Any) -> None:
         self.queue.close()
 
-    async def _catch_up(self) -> None:
+    async def _catch_up_after_restart(self) -> None:
         await self._freshness.catch_up(self.context.clock)
         self._catching_up = False
-        self._begin()
+        self._start_workers_if_synced()
 
-    def _begin(self) -> None:
+    def _start_workers_if_synced(self) -> None:
         """Start the workers once all caches are complete: before that, a missing object may just not be listed yet."""
         self._synced = not self._catching_up and all(cache.synced for cache in self.caches.values())
         for _ in range(len(self.queue)):
@@ -161,44 +161,48 @@ class Reconciler(Actor):
 
     def _start_worker(self) -> None:
         """Called for each key that becomes ready; does nothing while the maximum of workers runs."""
-        if self._synced and self._running < self.workers:
-            self._running += 1
-            self.context.task(self._work(), "worker")
+        if self._synced and self._running_workers < self.workers:
+            self._running_workers += 1
+            self.context.task(self._run_worker(), "worker")
 
-    async def _work(self) -> None:
+    async def _run_worker(self) -> None:
         """Process keys until none is ready."""
         try:
             while (item := self.queue.pop()) is not None:
-                await self._process(item)
+                await self._reconcile_or_defer(item)
         finally:
-            self._running -= 1
+            self._running_workers -= 1
 
-    async def _process(self, item: Item) -> None:
+    async def _reconcile_or_defer(self, item: WorkItem) -> None:
         """Reconcile one key, or put it back when it is too early or the caches are stale."""
         key = item.key
         try:
-            if (early := self._seconds_early(key)) > 0:
+            if (early := self._compute_pace_delay(key)) > 0:
                 self.queue.add_after(key, early, item.causes)
-            elif await self._freshness.reached(key):
+            elif await self._freshness.is_fresh(key):
                 if self.pace_seconds:
                     self._last_run[key] = self.context.clock.monotonic()
-                self.context.cause = self._trace(item)
-                self._conclude(item, await self._guarded(key))
+                self.context.cause = self._build_trace(item)
+                self._requeue_by_outcome(item, await self._reconcile_catching_errors(key))
             else:
                 self.queue.add_after(key, STALE_SECONDS, item.causes)
         finally:
             self.queue.done(key)
 
-    def _seconds_early(self, key: str) -> float:
+    def _compute_pace_delay(self, key: str) -> float:
         """Seconds until the pace allows the next reconcile of this key."""
         if not self.pace_seconds:
             return 0.0
         now = self.context.clock.monotonic()
-        if len(self._last_run) > MAX_PACED:
-            self._last_run = {held: at for held, at in self._last_run.items() if at + self.pace_seconds > now}
+        if len(self._last_run) > MAX_PACED_KEYS:
+            self._last_run = {
+                paced_key: last_run
+                for paced_key, last_run in self._last_run.items()
+                if last_run + self.pace_seconds > now
+            }
         return self._last_run.get(key, -self.pace_seconds) + self.pace_seconds - now
 
-    async def _guarded(self, key: str) -> Outcome:
+    async def _reconcile_catching_errors(self, key: str) -> Outcome:
         """Turn an exception into a retry of this key alone: other keys are not affected."""
         self._reconciled += 1
         try:
@@ -210,7 +214,7 @@ class Reconciler(Actor):
             self.context.log.exception("reconcile crashed", controller=type(self).__name__, key=key)
             return retry(f"{type(failure).__name__}: {failure}")
 
-    def _conclude(self, item: Item, outcome: Outcome) -> None:
+    def _requeue_by_outcome(self, item: WorkItem, outcome: Outcome) -> None:
         """Requeue the key as its outcome says."""
         key = item.key
         if outcome.retry:
@@ -225,7 +229,7 @@ class Reconciler(Actor):
             postponed = outcome.after_seconds < SHORT_DELAY_SECONDS
             self.queue.add_after(key, outcome.after_seconds, item.causes if postponed else ())
 
-    def _trace(self, item: Item) -> Trace:
+    def _build_trace(self, item: WorkItem) -> Trace:
         """The trace of the writes that follow: the change that caused this reconcile, or a timer."""
         name = self.context.ref.path
         if item.causes:
@@ -233,7 +237,7 @@ class Reconciler(Actor):
         return Trace(f"timer-{name}-{item.key}", name, item.key)
 
 
-def revision_of(response: Response) -> int:
+def get_committed_revision(response: Response) -> int:
     """The revision at which a write was committed; 0 when it was refused."""
     if response.code >= 400:
         return 0

@@ -17,13 +17,13 @@ import anyio
 from actors import Backoff, Intensity, Mailbox, Ref, System, child, drop_oldest
 from actors.supervision import ChildSpec
 from orchestrator.client.client import Client
-from orchestrator.client.election import Election
+from orchestrator.client.election import LeaderElector
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.informer import Informer
 from orchestrator.client.informers import Informers
-from orchestrator.client.kubeconfig import Access, load
+from orchestrator.client.kubeconfig import ClusterAccess, load_kubeconfig
 from orchestrator.client.messages import InformerRequest
-from orchestrator.client.recorder import EventWriter, Recorder
+from orchestrator.client.recorder import EventRecorder, EventWriter
 from orchestrator.controllers.machinery.controller import Controller
 
 ENTRY_POINTS = "podium.controllers"
@@ -35,58 +35,69 @@ EVENTS_MAILBOX = Mailbox(capacity=1024, overflow=drop_oldest)
 """The mailbox of the Event writer. When full it drops the oldest Events, because their loss is acceptable."""
 
 
-def installed() -> Iterator[tuple[str, type[Controller]]]:
+def iter_installed_controllers() -> Iterator[tuple[str, type[Controller]]]:
     """Name and class of each entry point ``podium.controllers``, by name. TypeError: one is not a Controller."""
     for entry in sorted(entry_points(group=ENTRY_POINTS), key=lambda entry: entry.name):
-        found = entry.load()
-        if not (isinstance(found, type) and issubclass(found, Controller)):
-            raise TypeError(f"entry point {entry.name} of {ENTRY_POINTS}: expected a Controller class, found {found!r}")
-        yield entry.name, found
+        controller = entry.load()
+        if not (isinstance(controller, type) and issubclass(controller, Controller)):
+            raise TypeError(
+                f"entry point {entry.name} of {ENTRY_POINTS}: expected a Controller class, found {controller!r}"
+            )
+        yield entry.name, controller
 
 
-async def run_controllers(*controllers: type[Controller], access: Access | None = None, lease: str = "") -> None:
+async def run_controllers(*controllers: type[Controller], access: ClusterAccess | None = None, lease: str = "") -> None:
     """Run controllers against a cluster until cancelled; by default the cluster that kubectl uses.
 
     With ``lease`` (``namespace/name``) several processes may run this, and only the holder of the Lease reconciles.
     Raises ``KubeconfigError``.
     """
-    transport = HttpTransport(access or load())
+    transport = HttpTransport(access or load_kubeconfig())
     client = Client(transport)
     try:
         async with System("controllers", intensity=RESTARTS) as system:
-            specs = await _specs(system, client, controllers)
+            specs = await _build_controller_specs(system, client, controllers)
             for spec in specs:
-                await system.spawn(_elected(client, lease, spec) if lease else spec)
+                await system.spawn(_wrap_in_leader_election(client, lease, spec) if lease else spec)
             await anyio.sleep_forever()
     finally:
         await transport.close()
 
 
-async def _specs(system: System, client: Client, controllers: tuple[type[Controller], ...]) -> list[ChildSpec]:
-    async def spawn(make: Callable[[], Informer], name: str) -> Ref[InformerRequest]:
-        return await system.spawn(_member(make, name))
+async def _build_controller_specs(
+    system: System, client: Client, controllers: tuple[type[Controller], ...]
+) -> list[ChildSpec]:
+    async def spawn_informer(make: Callable[[], Informer], name: str) -> Ref[InformerRequest]:
+        return await system.spawn(_build_child_spec(make, name))
 
-    informers = Informers(client, spawn)
+    informers = Informers(client, spawn_informer)
     events = await system.spawn(
         child(lambda: EventWriter(client, "podium-controllers"), name="events", mailbox=EVENTS_MAILBOX, backoff=BACKOFF)
     )
-    recorder = Recorder(events)
-    return [_member(_maker(one, client, informers, recorder), one.__name__.lower()) for one in controllers]
+    recorder = EventRecorder(events)
+    return [
+        _build_child_spec(
+            _build_controller_factory(controller, client, informers, recorder), controller.__name__.lower()
+        )
+        for controller in controllers
+    ]
 
 
-def _maker(
-    controller: type[Controller], client: Client, informers: Informers, recorder: Recorder
+def _build_controller_factory(
+    controller: type[Controller], client: Client, informers: Informers, recorder: EventRecorder
 ) -> Callable[[], Controller]:
     return lambda: controller(client, informers, recorder)
 
 
-def _member(make: Callable[[], Any], name: str) -> ChildSpec:
+def _build_child_spec(make: Callable[[], Any], name: str) -> ChildSpec:
     return child(make, name=name, mailbox=MAILBOX, backoff=BACKOFF)
 
 
-def _elected(client: Client, lease: str, spec: ChildSpec) -> ChildSpec:
+def _wrap_in_leader_election(client: Client, lease: str, spec: ChildSpec) -> ChildSpec:
     """Each controller has its own Lease, so that different processes may lead different controllers."""
     namespace, _, name = lease.rpartition("/")
     identity = f"{socket.gethostname()}-{os.getpid()}"
-    full = f"{name}-{spec.name}"
-    return _member(lambda: Election(client, namespace or "default", full, identity, spec), f"election-{spec.name}")
+    lease_name = f"{name}-{spec.name}"
+    return _build_child_spec(
+        lambda: LeaderElector(client, namespace or "default", lease_name, identity, spec), f"election-{spec.name}"
+    )

@@ -9,35 +9,35 @@ import msgspec
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.node_terms import matches_terms, required_terms
 from orchestrator.client.view import View
-from orchestrator.controllers.nodes.taints import NO_EXECUTE, NO_SCHEDULE, taints, tolerates
+from orchestrator.controllers.nodes.taints import NO_EXECUTE, NO_SCHEDULE, get_taints, tolerates
 
 
-class Fit(msgspec.Struct, frozen=True):
+class NodeFit(msgspec.Struct, frozen=True):
     start: bool
     """A new pod may be created on the node."""
     stay: bool
     """A pod that runs on the node may stay."""
 
 
-def fit(spec: Object, tolerations: Sequence[Object], node: View) -> Fit:
+def check_node_fit(spec: Object, tolerations: Sequence[Object], node: View) -> NodeFit:
     """Whether a pod with this spec and these tolerations fits the node."""
-    named = spec.get("nodeName") or node.name
-    if named != node.name or not _selected(spec, node):
-        return Fit(False, False)
+    required_node = spec.get("nodeName") or node.name
+    if required_node != node.name or not _matches_node_selector(spec, node):
+        return NodeFit(False, False)
     if not matches_terms(required_terms(spec), node.name, node.labels):
-        return Fit(False, False)
-    open_effects = set(_untolerated(tolerations, node))
-    return Fit(not open_effects, NO_EXECUTE not in open_effects)
+        return NodeFit(False, False)
+    untolerated_effects = set(_iter_untolerated_effects(tolerations, node))
+    return NodeFit(not untolerated_effects, NO_EXECUTE not in untolerated_effects)
 
 
-def _selected(spec: Object, node: View) -> bool:
+def _matches_node_selector(spec: Object, node: View) -> bool:
     return (spec.get("nodeSelector") or {}).items() <= node.labels.items()
 
 
-def _untolerated(tolerations: Sequence[Object], node: View) -> Iterable[str]:
-    for taint in taints(node):
+def _iter_untolerated_effects(tolerations: Sequence[Object], node: View) -> Iterable[str]:
+    for taint in get_taints(node):
         effect = taint.get("effect", "")
         if effect not in (NO_SCHEDULE, NO_EXECUTE):
             continue
-        if not any(tolerates(held, taint["key"], taint.get("value", ""), effect) for held in tolerations):
+        if not any(tolerates(toleration, taint["key"], taint.get("value", ""), effect) for toleration in tolerations):
             yield effect

@@ -9,80 +9,88 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.view import View
 from orchestrator.controllers.nodes.taints import (
-    BY_CONDITION,
     NO_EXECUTE,
     NO_SCHEDULE,
     NOT_READY,
+    TAINT_BY_CONDITION,
     UNREACHABLE,
     UNSCHEDULABLE,
-    taints,
+    get_taints,
 )
 
-WATCHED = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure")
+HEARTBEAT_CONDITIONS = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure")
 """The conditions that become Unknown when a node sends no heartbeats."""
-_OURS = frozenset((NOT_READY, UNREACHABLE, UNSCHEDULABLE, *BY_CONDITION.values()))
+_MANAGED_TAINT_KEYS = frozenset((NOT_READY, UNREACHABLE, UNSCHEDULABLE, *TAINT_BY_CONDITION.values()))
 
 
-def ready(node: View) -> str:
+def get_ready_status(node: View) -> str:
     """The status of the Ready condition."""
-    held = conditions.find(node.status.get("conditions") or [], "Ready")
-    return str(held["status"]) if held is not None else "Unknown"
+    condition = conditions.find(node.status.get("conditions") or [], "Ready")
+    return str(condition["status"]) if condition is not None else "Unknown"
 
 
-def unknown_conditions(node: View, now: float) -> list[Object] | None:
+def build_unknown_conditions(node: View, now: float) -> list[Object] | None:
     """The conditions of a node without heartbeats; None when they are Unknown already."""
-    held: list[Object] = list(node.status.get("conditions") or [])
-    before = list(held)
-    for type in WATCHED:
-        current = conditions.find(held, type)
+    node_conditions: list[Object] = list(node.status.get("conditions") or [])
+    before = list(node_conditions)
+    for condition_type in HEARTBEAT_CONDITIONS:
+        current = conditions.find(node_conditions, condition_type)
         if current is not None and current.get("status") == "Unknown":
             continue
-        never = current is None
-        reason = "NodeStatusNeverUpdated" if never else "NodeStatusUnknown"
-        text = "Kubelet never posted node status." if never else "Kubelet stopped posting node status."
-        made = conditions.make(type, "Unknown", reason, text, now)
-        made["lastHeartbeatTime"] = current.get("lastHeartbeatTime") if current else node.meta.creationTimestamp
-        held = conditions.put(held, made)
-    return held if held != before else None
+        never_posted = current is None
+        reason = "NodeStatusNeverUpdated" if never_posted else "NodeStatusUnknown"
+        text = "Kubelet never posted node status." if never_posted else "Kubelet stopped posting node status."
+        unknown = conditions.make(condition_type, "Unknown", reason, text, now)
+        unknown["lastHeartbeatTime"] = current.get("lastHeartbeatTime") if current else node.meta.creationTimestamp
+        node_conditions = conditions.put(node_conditions, unknown)
+    return node_conditions if node_conditions != before else None
 
 
-def wanted_taints(node: View, status: str, now: float, *, evict: bool) -> list[Object] | None:
+def compute_desired_taints(node: View, status: str, now: float, *, evict: bool) -> list[Object] | None:
     """The taints that the node's conditions call for; None when it has them.
 
     ``status`` is the status of the Ready condition. Without ``evict`` there is no NoExecute taint: with no ready node
     in the cluster, evicted pods could not run elsewhere.
     """
-    held = taints(node)
-    wanted: list[tuple[str, str]] = []
+    current = get_taints(node)
+    desired: list[tuple[str, str]] = []
     if status != "True":
         key = NOT_READY if status == "False" else UNREACHABLE
-        wanted.append((key, NO_SCHEDULE))
+        desired.append((key, NO_SCHEDULE))
         if evict:
-            wanted.append((key, NO_EXECUTE))
-    found = node.status.get("conditions") or []
-    wanted += [(key, NO_SCHEDULE) for type, key in BY_CONDITION.items() if conditions.is_true(found, type)]
+            desired.append((key, NO_EXECUTE))
+    node_conditions = node.status.get("conditions") or []
+    desired += [
+        (key, NO_SCHEDULE)
+        for condition_type, key in TAINT_BY_CONDITION.items()
+        if conditions.is_true(node_conditions, condition_type)
+    ]
     if node.spec.get("unschedulable"):
-        wanted.append((UNSCHEDULABLE, NO_SCHEDULE))
-    kept = [taint for taint in held if taint["key"] not in _OURS or (taint["key"], taint.get("effect")) in wanted]
-    there = {(taint["key"], taint.get("effect")) for taint in kept}
-    added = [_taint(key, effect, now) for key, effect in wanted if (key, effect) not in there]
-    return [*kept, *added] if added or len(kept) != len(held) else None
+        desired.append((UNSCHEDULABLE, NO_SCHEDULE))
+    retained = [
+        taint
+        for taint in current
+        if taint["key"] not in _MANAGED_TAINT_KEYS or (taint["key"], taint.get("effect")) in desired
+    ]
+    present = {(taint["key"], taint.get("effect")) for taint in retained}
+    added = [_build_taint(key, effect, now) for key, effect in desired if (key, effect) not in present]
+    return [*retained, *added] if added or len(retained) != len(current) else None
 
 
-def _taint(key: str, effect: str, now: float) -> Object:
-    made: Object = {"key": key, "effect": effect}
+def _build_taint(key: str, effect: str, now: float) -> Object:
+    taint: Object = {"key": key, "effect": effect}
     if key != UNSCHEDULABLE:
-        made["timeAdded"] = rfc3339(now)
-    return made
+        taint["timeAdded"] = rfc3339(now)
+    return taint
 
 
-def unready(pods: Sequence[View]) -> list[View]:
+def find_pods_still_ready(pods: Sequence[View]) -> list[View]:
     """The pods that must be marked not ready, because their Ready condition is still true."""
     return [view for view in pods if conditions.is_true(view.status.get("conditions") or [], "Ready")]
 
 
-def unready_conditions(view: View, now: float) -> list[Object]:
-    held = view.status.get("conditions") or []
-    current = conditions.find(held, "Ready") or {"type": "Ready"}
+def build_unready_conditions(view: View, now: float) -> list[Object]:
+    pod_conditions = view.status.get("conditions") or []
+    current = conditions.find(pod_conditions, "Ready") or {"type": "Ready"}
     changed = {**current, "status": "False", "lastTransitionTime": rfc3339(now)}
-    return [changed if condition is current else condition for condition in held]
+    return [changed if condition is current else condition for condition in pod_conditions]

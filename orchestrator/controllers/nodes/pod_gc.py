@@ -14,62 +14,63 @@ from actors import Tell
 from orchestrator.client.cache import Cache
 from orchestrator.client.kinds import NODES, PODS
 from orchestrator.client.messages import Enqueue
-from orchestrator.client.protocol import Request, Want
+from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import delete
 from orchestrator.client.view import View
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.controllers.machinery.keys import Watched
 from orchestrator.controllers.machinery.outcome import DONE, Outcome, retry
-from orchestrator.controllers.machinery.pods import BY_NODE, FAILED, by_node, created_at, pod
-from orchestrator.controllers.nodes.disruption_target import disrupted
-from orchestrator.controllers.nodes.taints import NO_EXECUTE, NO_SCHEDULE, OUT_OF_SERVICE, taints
+from orchestrator.controllers.machinery.pods import BY_NODE, FAILED, get_creation_time, get_pod_info, index_by_node
+from orchestrator.controllers.nodes.disruption_target import build_disruption_patch
+from orchestrator.controllers.nodes.taints import NO_EXECUTE, NO_SCHEDULE, OUT_OF_SERVICE, get_taints
 
 PERIOD_SECONDS = 20.0
 QUARANTINE_SECONDS = 40.0
 """How long a node must be missing before its pods are deleted."""
-KEPT_FINISHED = 12_500
+MAX_FINISHED_PODS = 12_500
 """Number of finished pods that are kept (kube-controller-manager's terminated-pod-gc-threshold)."""
 FINISHED = "finished"
 REASON = "DeletionByPodGC"
 
 
-class Sweep(Tell, wire_name="orchestrator.controllers.nodes.pod_gc.Sweep"):
+class SweepPods(Tell, wire_name="orchestrator.controllers.nodes.pod_gc.Sweep"):
     """Look for pods of removed nodes and for surplus finished pods."""
 
 
-class Reason(msgspec.Struct, frozen=True):
+class DeletionReason(msgspec.Struct, frozen=True):
     """Why a pod is deleted; with a ``message``, the pod's status gets the condition DisruptionTarget first."""
 
     message: str = ""
 
 
-def finished(view: View) -> Iterable[str]:
+def index_finished_pods(view: View) -> Iterable[str]:
     """Index: finished pods."""
-    return (FINISHED,) if pod(view).finished else ()
+    return (FINISHED,) if get_pod_info(view).finished else ()
 
 
-def out_of_service(node: View) -> bool:
+def is_out_of_service(node: View) -> bool:
     return any(
-        taint["key"] == OUT_OF_SERVICE and taint.get("effect") in (NO_EXECUTE, NO_SCHEDULE) for taint in taints(node)
+        taint["key"] == OUT_OF_SERVICE and taint.get("effect") in (NO_EXECUTE, NO_SCHEDULE)
+        for taint in get_taints(node)
     )
 
 
-def collect_reason(view: View, node: View | None, *, node_lost: bool) -> Reason | None:
+def find_deletion_reason(view: View, node: View | None, *, node_lost: bool) -> DeletionReason | None:
     """Pure: why this pod must be deleted; None if it may stay."""
-    held = pod(view)
-    if not held.node:
-        return Reason() if view.deleting else None
+    pod_info = get_pod_info(view)
+    if not pod_info.node:
+        return DeletionReason() if view.deleting else None
     if node is None:
-        return Reason("PodGC: node no longer exists") if node_lost else None
-    if view.deleting and not held.ready and out_of_service(node):
-        return Reason("PodGC: node is out of service")
+        return DeletionReason("PodGC: node no longer exists") if node_lost else None
+    if view.deleting and not pod_info.ready and is_out_of_service(node):
+        return DeletionReason("PodGC: node is out of service")
     return None
 
 
-def surplus(pods: Sequence[View], kept: int = KEPT_FINISHED) -> list[View]:
+def select_surplus_pods(pods: Sequence[View], limit: int = MAX_FINISHED_PODS) -> list[View]:
     """The oldest finished pods above the limit."""
-    excess = len(pods) - kept
-    return sorted(pods, key=lambda view: (created_at(view), view.name))[:excess] if excess > 0 else []
+    excess = len(pods) - limit
+    return sorted(pods, key=lambda view: (get_creation_time(view), view.name))[:excess] if excess > 0 else []
 
 
 class PodCollector(Controller, kind=PODS):
@@ -79,68 +80,72 @@ class PodCollector(Controller, kind=PODS):
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
-        self._missing: dict[str, float] = {}
+        self._node_missing_since: dict[str, float] = {}
         """By name of a node that pods refer to: since when the node has been missing."""
-        self._surplus: set[str] = set()
+        self._surplus_keys: set[str] = set()
 
     async def start(self) -> None:
         await super().start()
-        self.context.send_every(PERIOD_SECONDS, Sweep())
+        self.context.send_every(PERIOD_SECONDS, SweepPods())
 
-    async def receive(self, message: Enqueue | Sweep) -> Any:
-        if isinstance(message, Sweep):
+    async def receive(self, message: Enqueue | SweepPods) -> Any:
+        if isinstance(message, SweepPods):
             if all(cache.synced for cache in self.caches.values()):
-                self._sweep()
+                self._enqueue_collectable_pods()
             return None
         return await super().receive(message)
 
     def watches(self) -> list[Watched]:
         return [
-            Watched(PODS, self._pod_keys, {BY_NODE: by_node, FINISHED: finished}),
-            Watched(NODES, self._node_keys),
+            Watched(PODS, self._keys_for_pod, {BY_NODE: index_by_node, FINISHED: index_finished_pods}),
+            Watched(NODES, self._keys_for_node),
         ]
 
-    def _pod_keys(self, old: View | None, new: View | None) -> Iterable[str]:
-        return (new.key,) if new is not None and new.deleting and not pod(new).node else ()
+    def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:
+        return (new.key,) if new is not None and new.deleting and not get_pod_info(new).node else ()
 
-    def _node_keys(self, old: View | None, new: View | None) -> Iterable[str]:
-        if new is None or not out_of_service(new):
+    def _keys_for_node(self, old: View | None, new: View | None) -> Iterable[str]:
+        if new is None or not is_out_of_service(new):
             return ()
         return [view.key for view in self.cache(PODS).by_index(BY_NODE, new.name)]
 
-    def _sweep(self) -> None:
+    def _enqueue_collectable_pods(self) -> None:
         now = self.now()
         pods: Cache = self.cache(PODS)
         missing = [name for name in pods.values(BY_NODE) if name not in self.cache(NODES)]
-        self._missing = {name: self._missing.get(name, now) for name in missing}
-        for name, since in self._missing.items():
+        self._node_missing_since = {name: self._node_missing_since.get(name, now) for name in missing}
+        for name, since in self._node_missing_since.items():
             if now - since >= QUARANTINE_SECONDS:
                 for view in pods.by_index(BY_NODE, name):
                     self.queue.add(view.key)
         for node in self.cache(NODES).list():
-            if out_of_service(node):  # its pods may have been deleted after the taint was added
+            if is_out_of_service(node):  # its pods may have been deleted after the taint was added
                 for view in pods.by_index(BY_NODE, node.name):
                     self.queue.add(view.key)
-        for view in surplus(pods.by_index(FINISHED, FINISHED)):
-            self._surplus.add(view.key)
+        for view in select_surplus_pods(pods.by_index(FINISHED, FINISHED)):
+            self._surplus_keys.add(view.key)
             self.queue.add(view.key)
 
     async def reconcile(self, key: str) -> Outcome:
         view = self.cache(PODS).get_key(key)
-        over = key in self._surplus
-        self._surplus.discard(key)
+        is_surplus = key in self._surplus_keys
+        self._surplus_keys.discard(key)
         if view is None:
             return DONE
-        name = pod(view).node
-        lost = name in self._missing and self.now() - self._missing[name] >= QUARANTINE_SECONDS
-        reason = Reason() if over else collect_reason(view, self.cache(NODES).get("", name), node_lost=lost)
+        name = get_pod_info(view).node
+        lost = name in self._node_missing_since and self.now() - self._node_missing_since[name] >= QUARANTINE_SECONDS
+        reason = (
+            DeletionReason()
+            if is_surplus
+            else find_deletion_reason(view, self.cache(NODES).get("", name), node_lost=lost)
+        )
         if reason is None:
             return DONE
-        if reason.message and not pod(view).finished:
-            await self.client.batch([disrupted(view, REASON, reason.message, self.now(), phase=FAILED)])
-        (response,) = await self.client.batch([_force_delete(view)])
+        if reason.message and not get_pod_info(view).finished:
+            await self.client.batch([build_disruption_patch(view, REASON, reason.message, self.now(), phase=FAILED)])
+        (response,) = await self.client.batch([_build_force_delete(view)])
         return retry(f"delete answered {response.code}") if response.code >= 400 and response.code != 404 else DONE
 
 
-def _force_delete(view: View) -> Request:
-    return delete(PODS, view.name, view.namespace, uid=view.uid, grace_seconds=0, want=Want.REVISION)
+def _build_force_delete(view: View) -> Request:
+    return delete(PODS, view.name, view.namespace, uid=view.uid, grace_seconds=0, want=ResponseDetail.REVISION)

@@ -7,86 +7,96 @@ import ipaddress
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from orchestrator.client.joining import NETWORKS, POD_POOL, POD_PREFIX, SERVING
+from orchestrator.client.joining import KUBELET_AUTHORITY_ANNOTATION, NETWORKS_ANNOTATION, POD_POOL, POD_PREFIX
 from orchestrator.client.kinds import NODES
 from orchestrator.client.requests import patch
 from orchestrator.client.view import View
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.controllers.machinery.keys import Watched
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, refusals, requeue_after, retry
+from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 
 Network = ipaddress.IPv4Network
-ALL = ("ranges",)
+RANGES_KEYS = ("ranges",)
 """The only key: ranges are assigned one after the other, so that no two nodes get the same."""
-PATIENCE_SECONDS = 0.5
+RECHECK_SECONDS = 0.5
 
 
-def is_waiting(node: View) -> bool:
+def needs_pod_cidr(node: View) -> bool:
     """Whether the node belongs to another machine and has no range yet."""
-    return SERVING in node.annotations and not node.spec.get("podCIDR") and not node.deleting
+    return KUBELET_AUTHORITY_ANNOTATION in node.annotations and not node.spec.get("podCIDR") and not node.deleting
 
 
-def networks(node: View) -> Iterator[Network]:
+def iter_used_networks(node: View) -> Iterator[Network]:
     """The ranges that a node's machine uses already."""
-    named = (node.annotations.get(NETWORKS) or "").split(",")
-    for text in filter(None, (node.spec.get("podCIDR"), *named)):
+    published = (node.annotations.get(NETWORKS_ANNOTATION) or "").split(",")
+    for text in filter(None, (node.spec.get("podCIDR"), *published)):
         if ":" not in text:
             yield Network(text, strict=False)
 
 
-def free(used: Iterable[Network]) -> Network | None:
+def find_free_range(used: Iterable[Network]) -> Network | None:
     """The first range that overlaps no used one."""
-    held = list(used)
+    used_ranges = list(used)
     pool = Network(POD_POOL).subnets(new_prefix=POD_PREFIX)
-    return next((one for one in pool if not any(one.overlaps(other) for other in held)), None)
+    return next((candidate for candidate in pool if not any(candidate.overlaps(other) for other in used_ranges)), None)
 
 
-def second_of(first: Network, pool: ipaddress.IPv6Network) -> ipaddress.IPv6Network:
+def derive_ipv6_range(first: Network, pool: ipaddress.IPv6Network) -> ipaddress.IPv6Network:
     """The IPv6 /64 that has the same position in ``pool`` as the IPv4 range ``first`` has in ``POD_POOL``."""
     number = (int(first.network_address) - int(Network(POD_POOL).network_address)) >> (32 - POD_PREFIX)
     return ipaddress.IPv6Network((int(pool.network_address) + (number << 64), 64))
 
 
-def keys(old: View | None, new: View | None) -> Iterable[str]:
-    return ALL if new is not None and is_waiting(new) else ()
+def keys_if_needs_cidr(old: View | None, new: View | None) -> Iterable[str]:
+    return RANGES_KEYS if new is not None and needs_pod_cidr(new) else ()
 
 
 class PodRanges(Controller, kind=NODES):
     def __init__(self, *args: Any, second_pool: ipaddress.IPv6Network | None = None, **options: Any) -> None:
-        """``second_pool`` has the IPv6 ranges; None in clusters with one IP family."""
+        """Create the controller. ``second_pool`` has the IPv6 ranges; it is None in clusters with one IP family."""
         super().__init__(*args, **options)
-        self._second_pool = second_pool
+        self._ipv6_pool = second_pool
 
     def watches(self) -> list[Watched]:
-        return [Watched(NODES, keys)]
+        return [Watched(NODES, keys_if_needs_cidr)]
 
     async def reconcile(self, key: str) -> Outcome:
         nodes = self.cache(NODES).list()
-        waiting = [node for node in nodes if is_waiting(node)]
+        waiting = [node for node in nodes if needs_pod_cidr(node)]
         if not waiting:
             return DONE
-        if any(_is_untold(node) for node in nodes):
-            return requeue_after(PATIENCE_SECONDS)
-        used = [network for node in nodes for network in networks(node)]
+        if any(_has_unpublished_networks(node) for node in nodes):
+            return requeue_after(RECHECK_SECONDS)
+        used = [network for node in nodes for network in iter_used_networks(node)]
         requests = []
         for node in waiting:
-            found = free(used)
-            if found is None:
+            free_range = find_free_range(used)
+            if free_range is None:
                 self.event(NODES, node, "CIDRNotAvailable", f"every range of {POD_POOL} is in use", warning=True)
                 continue
-            used.append(found)
-            ranges = [str(found), *([str(second_of(found, self._second_pool))] if self._second_pool else ())]
+            used.append(free_range)
+            ranges = [
+                str(free_range),
+                *([str(derive_ipv6_range(free_range, self._ipv6_pool))] if self._ipv6_pool else ()),
+            ]
             requests.append(patch(NODES, node.name, "", {"spec": {"podCIDR": ranges[0], "podCIDRs": ranges}}))
-        refused = refusals(await self.write(key, NODES, requests))
-        return retry(refused[0][2]) if refused else DONE
+        failures = list_failed_writes(await self.write(key, NODES, requests))
+        return retry(failures[0][2]) if failures else DONE
 
 
-def _is_untold(node: View) -> bool:
+def _has_unpublished_networks(node: View) -> bool:
     """Whether a ready node on the API server's machine has yet to publish the networks that the machine uses.
 
     It publishes them in an annotation when other machines join.
     """
     status = node.status
     simulated = str((status.get("nodeInfo") or {}).get("containerRuntimeVersion")).startswith("simulated:")
-    ready = any(one["type"] == "Ready" and one["status"] == "True" for one in status.get("conditions") or ())
-    return ready and not simulated and SERVING not in node.annotations and NETWORKS not in node.annotations
+    ready = any(
+        condition["type"] == "Ready" and condition["status"] == "True" for condition in status.get("conditions") or ()
+    )
+    return (
+        ready
+        and not simulated
+        and KUBELET_AUTHORITY_ANNOTATION not in node.annotations
+        and NETWORKS_ANNOTATION not in node.annotations
+    )

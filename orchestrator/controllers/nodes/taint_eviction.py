@@ -12,23 +12,23 @@ from orchestrator.client.view import View
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.controllers.machinery.keys import Watched
 from orchestrator.controllers.machinery.outcome import DONE, Outcome, requeue_after, retry
-from orchestrator.controllers.machinery.pods import BY_NODE, by_node, pod
-from orchestrator.controllers.nodes.disruption_target import disrupted
-from orchestrator.controllers.nodes.taints import evicting, tolerated_seconds
+from orchestrator.controllers.machinery.pods import BY_NODE, get_pod_info, index_by_node
+from orchestrator.controllers.nodes.disruption_target import build_disruption_patch
+from orchestrator.controllers.nodes.taints import compute_toleration_seconds, list_no_execute_taints
 
 REASON = "DeletionByTaintManager"
 MESSAGE = "Taint manager: deleting due to NoExecute taint"
 
 
-def due(view: View, node: View, now: float) -> float | None:
+def compute_eviction_time(view: View, node: View, now: float) -> float | None:
     """When the pod must be deleted; None if it may stay. Toleration counts from the newest taint."""
-    found = node.facts(evicting)
-    if not found or view.deleting or pod(view).finished:
+    no_execute_taints = node.facts(list_no_execute_taints)
+    if not no_execute_taints or view.deleting or get_pod_info(view).finished:
         return None
-    seconds = tolerated_seconds(view.spec.get("tolerations") or (), found)
+    seconds = compute_toleration_seconds(view.spec.get("tolerations") or (), no_execute_taints)
     if seconds is None:
         return None
-    since = max((parse_time(added) for _, _, added in found if added), default=now)
+    since = max((parse_time(added) for _, _, added in no_execute_taints if added), default=now)
     return since + seconds if seconds else now
 
 
@@ -38,32 +38,32 @@ class TaintEviction(Controller, kind=PODS):
     workers: ClassVar[int] = 64
 
     def watches(self) -> list[Watched]:
-        return [Watched(PODS, self._pod_keys, {BY_NODE: by_node}), Watched(NODES, self._node_keys)]
+        return [Watched(PODS, self._keys_for_pod, {BY_NODE: index_by_node}), Watched(NODES, self._keys_for_node)]
 
-    def _pod_keys(self, old: View | None, new: View | None) -> Iterable[str]:
+    def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:
         if new is None or new.deleting or (old is not None and old.encoded.rest == new.encoded.rest):
             return ()
-        name = pod(new).node
-        if not name or (old is not None and pod(old).node == name):
+        name = get_pod_info(new).node
+        if not name or (old is not None and get_pod_info(old).node == name):
             return ()
         node = self.cache(NODES).get("", name)
-        return (new.key,) if node is not None and node.facts(evicting) else ()
+        return (new.key,) if node is not None and node.facts(list_no_execute_taints) else ()
 
-    def _node_keys(self, old: View | None, new: View | None) -> Iterable[str]:
-        before = old.facts(evicting) if old is not None else ()
-        if new is None or new.facts(evicting) == before:
+    def _keys_for_node(self, old: View | None, new: View | None) -> Iterable[str]:
+        before = old.facts(list_no_execute_taints) if old is not None else ()
+        if new is None or new.facts(list_no_execute_taints) == before:
             return ()
         return [view.key for view in self.cache(PODS).by_index(BY_NODE, new.name)]
 
     async def reconcile(self, key: str) -> Outcome:
         view = self.cache(PODS).get_key(key)
-        node = self.cache(NODES).get("", pod(view).node) if view is not None else None
-        moment = due(view, node, self.now()) if view is not None and node is not None else None
-        if view is None or moment is None:
+        node = self.cache(NODES).get("", get_pod_info(view).node) if view is not None else None
+        evict_at = compute_eviction_time(view, node, self.now()) if view is not None and node is not None else None
+        if view is None or evict_at is None:
             return DONE
-        if moment > self.now():
-            return requeue_after(moment - self.now())
+        if evict_at > self.now():
+            return requeue_after(evict_at - self.now())
         self.event(PODS, view, "TaintManagerEviction", f"Marking for deletion Pod {key}")
-        await self.client.batch([disrupted(view, REASON, MESSAGE, self.now())])
+        await self.client.batch([build_disruption_patch(view, REASON, MESSAGE, self.now())])
         (response,) = await self.client.batch([delete(PODS, view.name, view.namespace, uid=view.uid)])
         return retry(f"delete answered {response.code}") if response.code >= 400 and response.code != 404 else DONE

@@ -12,7 +12,7 @@ NOT_READY = "node.kubernetes.io/not-ready"
 UNREACHABLE = "node.kubernetes.io/unreachable"
 UNSCHEDULABLE = "node.kubernetes.io/unschedulable"
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
-BY_CONDITION = {
+TAINT_BY_CONDITION = {
     "MemoryPressure": "node.kubernetes.io/memory-pressure",
     "DiskPressure": "node.kubernetes.io/disk-pressure",
     "PIDPressure": "node.kubernetes.io/pid-pressure",
@@ -20,16 +20,16 @@ BY_CONDITION = {
 }
 
 
-def taints(node: View) -> list[Object]:
-    found: list[Object] = node.spec.get("taints") or []
-    return found
+def get_taints(node: View) -> list[Object]:
+    node_taints: list[Object] = node.spec.get("taints") or []
+    return node_taints
 
 
-def evicting(node: View) -> tuple[tuple[str, str, str], ...]:
+def list_no_execute_taints(node: View) -> tuple[tuple[str, str, str], ...]:
     """Key, value and time of each NoExecute taint."""
     return tuple(
         (taint["key"], taint.get("value", ""), taint.get("timeAdded", ""))
-        for taint in taints(node)
+        for taint in get_taints(node)
         if taint.get("effect") == NO_EXECUTE
     )
 
@@ -37,24 +37,26 @@ def evicting(node: View) -> tuple[tuple[str, str, str], ...]:
 def tolerates(toleration: Object, key: str, value: str, effect: str) -> bool:
     if toleration.get("effect", effect) not in ("", effect):
         return False
-    wanted = toleration.get("key", "")
-    if wanted and wanted != key:
+    tolerated_key = toleration.get("key", "")
+    if tolerated_key and tolerated_key != key:
         return False
     operator = toleration.get("operator") or "Equal"
     if operator == "Exists":
         return True
-    return operator == "Equal" and bool(wanted) and toleration.get("value", "") == value
+    return operator == "Equal" and bool(tolerated_key) and toleration.get("value", "") == value
 
 
-def tolerated_seconds(tolerations: Sequence[Object], found: Iterable[tuple[str, str, str]]) -> float | None:
+def compute_toleration_seconds(
+    tolerations: Sequence[Object], node_taints: Iterable[tuple[str, str, str]]
+) -> float | None:
     """How long a pod may stay: 0 if it does not tolerate some taint, None if it tolerates all without a limit."""
     shortest: float | None = None
-    for key, value, _ in found:
-        fitting = [held for held in tolerations if tolerates(held, key, value, NO_EXECUTE)]
-        if not fitting:
+    for key, value, _ in node_taints:
+        matching = [toleration for toleration in tolerations if tolerates(toleration, key, value, NO_EXECUTE)]
+        if not matching:
             return 0.0
-        for held in fitting:
-            seconds = held.get("tolerationSeconds")
+        for toleration in matching:
+            seconds = toleration.get("tolerationSeconds")
             if seconds is not None:
                 shortest = max(0.0, float(seconds) if shortest is None else min(shortest, float(seconds)))
     return shortest

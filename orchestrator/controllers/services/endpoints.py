@@ -7,25 +7,25 @@ from typing import ClassVar
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import ENDPOINTS, PODS, SERVICES
-from orchestrator.client.protocol import Want
+from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.requests import create, delete, update
-from orchestrator.client.subscription import KeysUnless
+from orchestrator.client.subscription import KeysUnlessIdle
 from orchestrator.client.view import View
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.controllers.machinery.keys import Watched, own_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, refusals, retry
+from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, retry
 from orchestrator.controllers.services.membership import (
     BY_LABEL,
     BY_SELECTOR,
     HEADLESS_LABEL,
-    Member,
-    families,
-    headless,
-    label_pairs,
-    members,
-    selected,
-    selector_pair,
-    service_keys,
+    ServiceMember,
+    find_affected_services,
+    get_ip_families,
+    index_by_labels,
+    index_by_selector,
+    is_headless,
+    list_service_members,
+    select_service_pods,
 )
 
 MAX_ADDRESSES = 1000
@@ -37,64 +37,66 @@ MANAGER = "endpoint-controller"
 Ports = tuple[tuple[str, int, str, str], ...]
 
 
-def plan(service: View, pods: Sequence[View], held: View | None) -> Object | None:
-    """Pure: the Endpoints object of a Service; None when ``held``, the existing one, is up to date."""
-    found = members(service, pods, families(service)[0])
-    found = [member for member in found if not member.terminating]
-    kept = sorted(found, key=lambda member: (not member.ready, member.address))[:MAX_ADDRESSES]
-    subsets = _subsets(kept)
+def plan_endpoints(service: View, pods: Sequence[View], existing: View | None) -> Object | None:
+    """Build the Endpoints object of a Service; None if ``existing`` is up to date. Pure."""
+    live_members = list_service_members(service, pods, get_ip_families(service)[0])
+    live_members = [member for member in live_members if not member.terminating]
+    listed_members = sorted(live_members, key=lambda member: (not member.ready, member.address))[:MAX_ADDRESSES]
+    subsets = _build_subsets(listed_members)
     labels = {**service.labels, MANAGED_BY_LABEL: MANAGER}
-    if headless(service):
+    if is_headless(service):
         labels[HEADLESS_LABEL] = ""
-    annotations = {OVER_CAPACITY: "truncated"} if len(found) > len(kept) else {}
-    if held is not None:
-        right = held.labels == labels and held.annotations.get(OVER_CAPACITY) == annotations.get(OVER_CAPACITY)
-        if right and (held.rest.get("subsets") or []) == subsets:
+    annotations = {OVER_CAPACITY: "truncated"} if len(live_members) > len(listed_members) else {}
+    if existing is not None:
+        metadata_matches = existing.labels == labels and existing.annotations.get(OVER_CAPACITY) == annotations.get(
+            OVER_CAPACITY
+        )
+        if metadata_matches and (existing.rest.get("subsets") or []) == subsets:
             return None
-        kept_annotations = {name: value for name, value in held.annotations.items() if name != OVER_CAPACITY}
-        metadata = {**held.metadata, "labels": labels, "annotations": {**kept_annotations, **annotations}}
+        kept_annotations = {name: value for name, value in existing.annotations.items() if name != OVER_CAPACITY}
+        metadata = {**existing.metadata, "labels": labels, "annotations": {**kept_annotations, **annotations}}
     else:
         metadata = {"name": service.name, "namespace": service.namespace, "labels": labels, "annotations": annotations}
-    made: Object = {"apiVersion": "v1", "kind": "Endpoints", "metadata": metadata}
-    return {**made, "subsets": subsets} if subsets else made
+    endpoints: Object = {"apiVersion": "v1", "kind": "Endpoints", "metadata": metadata}
+    return {**endpoints, "subsets": subsets} if subsets else endpoints
 
 
-def _subsets(found: Sequence[Member]) -> list[Object]:
+def _build_subsets(listed_members: Sequence[ServiceMember]) -> list[Object]:
     groups: dict[Ports, tuple[list[Object], list[Object]]] = {}
-    for member in sorted(found, key=lambda member: member.address):
-        ready, waiting = groups.setdefault(member.ports, ([], []))
-        (ready if member.ready else waiting).append(_address(member))
-    made = []
-    for ports, (ready, waiting) in sorted(groups.items()):
+    for member in sorted(listed_members, key=lambda member: member.address):
+        ready, not_ready = groups.setdefault(member.ports, ([], []))
+        (ready if member.ready else not_ready).append(_build_address(member))
+    subsets = []
+    for ports, (ready, not_ready) in sorted(groups.items()):
         subset: Object = {}
         if ready:
             subset["addresses"] = ready
-        if waiting:
-            subset["notReadyAddresses"] = waiting
+        if not_ready:
+            subset["notReadyAddresses"] = not_ready
         if ports:
-            subset["ports"] = [_port(port) for port in ports]
-        made.append(subset)
-    return made
+            subset["ports"] = [_build_port(port) for port in ports]
+        subsets.append(subset)
+    return subsets
 
 
-def _address(member: Member) -> Object:
+def _build_address(member: ServiceMember) -> Object:
     view = member.view
-    made: Object = {"ip": member.address}
+    address: Object = {"ip": member.address}
     if member.hostname:
-        made["hostname"] = member.hostname
+        address["hostname"] = member.hostname
     if member.node:
-        made["nodeName"] = member.node
-    made["targetRef"] = {"kind": "Pod", "namespace": view.namespace, "name": view.name, "uid": view.uid}
-    return made
+        address["nodeName"] = member.node
+    address["targetRef"] = {"kind": "Pod", "namespace": view.namespace, "name": view.name, "uid": view.uid}
+    return address
 
 
-def _port(port: tuple[str, int, str, str]) -> Object:
+def _build_port(port: tuple[str, int, str, str]) -> Object:
     name, number, protocol, application = port
-    made: Object = {"name": name} if name else {}
-    made.update({"port": number, "protocol": protocol})
+    entry: Object = {"name": name} if name else {}
+    entry.update({"port": number, "protocol": protocol})
     if application:
-        made["appProtocol"] = application
-    return made
+        entry["appProtocol"] = application
+    return entry
 
 
 class EndpointsWriter(Controller, kind=SERVICES):
@@ -104,31 +106,37 @@ class EndpointsWriter(Controller, kind=SERVICES):
 
     def watches(self) -> list[Watched]:
         return [
-            Watched(SERVICES, own_keys, {BY_SELECTOR: selector_pair}),
-            Watched(PODS, KeysUnless(self._no_services, self._pod_keys), {BY_LABEL: label_pairs}),
+            Watched(SERVICES, own_keys, {BY_SELECTOR: index_by_selector}),
+            Watched(
+                PODS, KeysUnlessIdle(self._has_no_selector_services, self._keys_for_pod), {BY_LABEL: index_by_labels}
+            ),
             Watched(ENDPOINTS, own_keys),
         ]
 
-    def _no_services(self) -> bool:
+    def _has_no_selector_services(self) -> bool:
         return self.cache(SERVICES).empty(BY_SELECTOR)
 
-    def _pod_keys(self, old: View | None, new: View | None) -> Iterable[str]:
-        return service_keys(self.cache(SERVICES), old, new)
+    def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:
+        return find_affected_services(self.cache(SERVICES), old, new)
 
     async def reconcile(self, key: str) -> Outcome:
         service = self.cache(SERVICES).get_key(key)
-        held = self.cache(ENDPOINTS).get_key(key)
+        existing = self.cache(ENDPOINTS).get_key(key)
         if service is None:
-            ours = held is not None and held.labels.get(MANAGED_BY_LABEL) == MANAGER
-            requests = [delete(ENDPOINTS, held.name, held.namespace, uid=held.uid)] if held is not None and ours else []
+            is_managed = existing is not None and existing.labels.get(MANAGED_BY_LABEL) == MANAGER
+            requests = (
+                [delete(ENDPOINTS, existing.name, existing.namespace, uid=existing.uid)]
+                if existing is not None and is_managed
+                else []
+            )
         elif not service.spec.get("selector") or service.spec.get("type") == "ExternalName":
             return DONE
         else:
-            made = plan(service, selected(self.cache(PODS), service), held)
-            if made is None:
+            desired = plan_endpoints(service, select_service_pods(self.cache(PODS), service), existing)
+            if desired is None:
                 return DONE
-            say = update if held is not None else create
-            requests = [say(ENDPOINTS, made, want=Want.REVISION)]
-        refused = refusals(await self.write(key, ENDPOINTS, requests)) if requests else []
-        lasting = [message for _, reason, message in refused if reason != "NotFound"]
-        return retry(lasting[0]) if lasting else DONE
+            build_request = update if existing is not None else create
+            requests = [build_request(ENDPOINTS, desired, want=ResponseDetail.REVISION)]
+        failures = list_failed_writes(await self.write(key, ENDPOINTS, requests)) if requests else []
+        persistent = [message for _, reason, message in failures if reason != "NotFound"]
+        return retry(persistent[0]) if persistent else DONE

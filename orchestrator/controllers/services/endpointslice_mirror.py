@@ -12,28 +12,31 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import ENDPOINTS, ENDPOINTSLICES, SERVICES
-from orchestrator.client.protocol import Request, Want
+from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, delete, update
 from orchestrator.client.view import View
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.controllers.machinery.keys import Watched, own_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, refusals, retry
-from orchestrator.controllers.machinery.ownership import controller_reference
-from orchestrator.controllers.services.endpointslice import MANAGED_BY_LABEL, SERVICE_LABEL, Plan
+from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, retry
+from orchestrator.controllers.machinery.ownership import build_controller_reference
+from orchestrator.controllers.services.endpointslice import MANAGED_BY_LABEL, SERVICE_LABEL, EndpointSlicePlan
 from orchestrator.controllers.services.membership import IPV4, IPV6
 
 MANAGER = "endpointslicemirroring-controller.k8s.io"
 SKIP_LABEL = "endpointslice.kubernetes.io/skip-mirror"
-LEADER = "control-plane.alpha.kubernetes.io/leader"
+LEADER_ANNOTATION = "control-plane.alpha.kubernetes.io/leader"
 """The annotation of Endpoints that only serve as a lock."""
-NOT_COPIED = ("kubectl.kubernetes.io/last-applied-configuration", "endpoints.kubernetes.io/last-change-trigger-time")
+UNMIRRORED_ANNOTATIONS = (
+    "kubectl.kubernetes.io/last-applied-configuration",
+    "endpoints.kubernetes.io/last-change-trigger-time",
+)
 """Annotations that are not copied to the slices, because they describe the Endpoints object itself."""
 MAX_ENDPOINTS = 1000
 """The most addresses that are copied from each subset (kube-controller-manager's default)."""
 BY_SERVICE = "mirrored-for-service"
 
 
-def of_service(view: View) -> Iterable[str]:
+def index_by_service(view: View) -> Iterable[str]:
     """Index: the Service of each slice that this controller manages."""
     labels = view.labels
     if labels.get(MANAGED_BY_LABEL) != MANAGER or SERVICE_LABEL not in labels:
@@ -49,69 +52,69 @@ def is_mirrored(service: View | None, endpoints: View | None) -> bool:
         and not endpoints.deleting
         and not service.spec.get("selector")
         and endpoints.labels.get(SKIP_LABEL) != "true"
-        and LEADER not in endpoints.annotations
+        and LEADER_ANNOTATION not in endpoints.annotations
     )
 
 
-def plan(endpoints: View | None, slices: Sequence[View]) -> Plan:
+def plan_mirror_slices(endpoints: View | None, slices: Sequence[View]) -> EndpointSlicePlan:
     """Pure: the changes that make ``slices``, the existing copies, equal to ``endpoints``, or remove them for None."""
-    result = Plan([], [], [])
-    wanted = [] if endpoints is None else mirrored(endpoints)
-    free = [view for view in slices if not _take_equal(view, wanted)]
-    for made in wanted:
-        held = next((view for view in free if view.rest.get("addressType") == made["addressType"]), None)
-        if held is None:
-            result.create.append(made)
+    result = EndpointSlicePlan([], [], [])
+    desired = [] if endpoints is None else build_mirror_slices(endpoints)
+    reusable = [view for view in slices if not _remove_if_equal(view, desired)]
+    for manifest in desired:
+        existing = next((view for view in reusable if view.rest.get("addressType") == manifest["addressType"]), None)
+        if existing is None:
+            result.create.append(manifest)
             continue
-        free.remove(held)
-        kept = {key: value for key, value in held.metadata.items() if key != "annotations"}
-        metadata = {**kept, "labels": made["metadata"]["labels"]}
-        if "annotations" in made["metadata"]:
-            metadata["annotations"] = made["metadata"]["annotations"]
-        result.update.append({**made, "metadata": metadata})
-    result.delete.extend(free)
+        reusable.remove(existing)
+        old_metadata = {key: value for key, value in existing.metadata.items() if key != "annotations"}
+        metadata = {**old_metadata, "labels": manifest["metadata"]["labels"]}
+        if "annotations" in manifest["metadata"]:
+            metadata["annotations"] = manifest["metadata"]["annotations"]
+        result.update.append({**manifest, "metadata": metadata})
+    result.delete.extend(reusable)
     return result
 
 
-def _take_equal(view: View, wanted: list[Object]) -> bool:
-    """If the slice equals an entry of ``wanted``, remove that entry and return True."""
-    for position, made in enumerate(wanted):
-        metadata = made["metadata"]
+def _remove_if_equal(view: View, desired: list[Object]) -> bool:
+    """If the slice equals an entry of ``desired``, remove that entry and return True."""
+    for position, manifest in enumerate(desired):
+        metadata = manifest["metadata"]
         if (
-            all((view.rest.get(key) or []) == made[key] for key in ("addressType", "endpoints", "ports"))
+            all((view.rest.get(key) or []) == manifest[key] for key in ("addressType", "endpoints", "ports"))
             and view.labels == metadata["labels"]
             and view.annotations == metadata.get("annotations", {})
         ):
-            del wanted[position]
+            del desired[position]
             return True
     return False
 
 
-def mirrored(endpoints: View) -> list[Object]:
+def build_mirror_slices(endpoints: View) -> list[Object]:
     """Pure: one slice for the addresses of each family with equal ports."""
     groups: dict[tuple[str, bytes], tuple[list[Object], list[Object]]] = {}
     for subset in endpoints.rest.get("subsets") or ():
-        ports = [_port(port) for port in subset.get("ports") or ()]
+        ports = [_build_port(port) for port in subset.get("ports") or ()]
         key = msgspec.msgpack.encode(ports)
         addresses = [(address, True) for address in subset.get("addresses") or ()]
         addresses += [(address, False) for address in subset.get("notReadyAddresses") or ()]
         for address, ready in addresses[:MAX_ENDPOINTS]:
             family = IPV6 if ":" in address["ip"] else IPV4
-            made = _endpoint(address, ready)
-            found = groups.setdefault((family, key), (ports, []))[1]
-            if made not in found:
-                found.append(made)
-    return [_slice(endpoints, family, ports, found) for (family, _), (ports, found) in groups.items()]
+            entry = _build_endpoint(address, ready)
+            entries = groups.setdefault((family, key), (ports, []))[1]
+            if entry not in entries:
+                entries.append(entry)
+    return [_build_slice(endpoints, family, ports, entries) for (family, _), (ports, entries) in groups.items()]
 
 
-def _slice(endpoints: View, family: str, ports: list[Object], found: list[Object]) -> Object:
+def _build_slice(endpoints: View, family: str, ports: list[Object], entries: list[Object]) -> Object:
     labels = {**endpoints.labels, SERVICE_LABEL: endpoints.name, MANAGED_BY_LABEL: MANAGER}
-    annotations = {name: text for name, text in endpoints.annotations.items() if name not in NOT_COPIED}
+    annotations = {name: text for name, text in endpoints.annotations.items() if name not in UNMIRRORED_ANNOTATIONS}
     metadata: Object = {
         "generateName": f"{endpoints.name}-",
         "namespace": endpoints.namespace,
         "labels": labels,
-        "ownerReferences": [controller_reference(endpoints)],
+        "ownerReferences": [build_controller_reference(endpoints)],
     }
     if annotations:
         metadata["annotations"] = annotations
@@ -120,24 +123,24 @@ def _slice(endpoints: View, family: str, ports: list[Object], found: list[Object
         "kind": ENDPOINTSLICES.kind,
         "metadata": metadata,
         "addressType": family,
-        "endpoints": found,
+        "endpoints": entries,
         "ports": ports,
     }
 
 
-def _endpoint(address: Object, ready: bool) -> Object:
-    made: Object = {"addresses": [address["ip"]], "conditions": {"ready": ready}}
+def _build_endpoint(address: Object, ready: bool) -> Object:
+    entry: Object = {"addresses": [address["ip"]], "conditions": {"ready": ready}}
     for key in ("hostname", "nodeName", "targetRef"):
         if address.get(key):
-            made[key] = address[key]
-    return made
+            entry[key] = address[key]
+    return entry
 
 
-def _port(port: Object) -> Object:
-    made: Object = {"name": port.get("name", ""), "port": port["port"], "protocol": port.get("protocol", "TCP")}
+def _build_port(port: Object) -> Object:
+    entry: Object = {"name": port.get("name", ""), "port": port["port"], "protocol": port.get("protocol", "TCP")}
     if port.get("appProtocol"):
-        made["appProtocol"] = port["appProtocol"]
-    return made
+        entry["appProtocol"] = port["appProtocol"]
+    return entry
 
 
 class EndpointSliceMirror(Controller, kind=ENDPOINTS):
@@ -145,31 +148,31 @@ class EndpointSliceMirror(Controller, kind=ENDPOINTS):
 
     def watches(self) -> list[Watched]:
         return [
-            Watched(ENDPOINTS, self._own_endpoints),
+            Watched(ENDPOINTS, self._keys_for_endpoints),
             Watched(SERVICES, own_keys),
-            Watched(ENDPOINTSLICES, self._slice_keys, {BY_SERVICE: of_service}),
+            Watched(ENDPOINTSLICES, self._keys_for_slice, {BY_SERVICE: index_by_service}),
         ]
 
-    def _own_endpoints(self, old: View | None, new: View | None) -> Iterable[str]:
+    def _keys_for_endpoints(self, old: View | None, new: View | None) -> Iterable[str]:
         """The key of the changed Endpoints; no key if their Service has a selector, because these are not mirrored."""
         view = new or old
         service = self.cache(SERVICES).get_key(view.key) if view is not None else None
         return () if view is None or (service is not None and service.spec.get("selector")) else (view.key,)
 
-    def _slice_keys(self, old: View | None, new: View | None) -> Iterable[str]:
-        return dict.fromkeys(key for view in (old, new) if view is not None for key in of_service(view))
+    def _keys_for_slice(self, old: View | None, new: View | None) -> Iterable[str]:
+        return dict.fromkeys(key for view in (old, new) if view is not None for key in index_by_service(view))
 
     async def reconcile(self, key: str) -> Outcome:
         endpoints, service = self.cache(ENDPOINTS).get_key(key), self.cache(SERVICES).get_key(key)
         slices = self.cache(ENDPOINTSLICES).by_index(BY_SERVICE, key)
-        planned = plan(endpoints if is_mirrored(service, endpoints) else None, slices)
+        planned = plan_mirror_slices(endpoints if is_mirrored(service, endpoints) else None, slices)
         requests: list[Request] = [
-            *(create(ENDPOINTSLICES, made, want=Want.REVISION) for made in planned.create),
-            *(update(ENDPOINTSLICES, made, want=Want.REVISION) for made in planned.update),
+            *(create(ENDPOINTSLICES, manifest, want=ResponseDetail.REVISION) for manifest in planned.create),
+            *(update(ENDPOINTSLICES, manifest, want=ResponseDetail.REVISION) for manifest in planned.update),
             *(delete(ENDPOINTSLICES, view.name, view.namespace, uid=view.uid) for view in planned.delete),
         ]
         if not requests:
             return DONE
-        refused = refusals(await self.write(key, ENDPOINTSLICES, requests))
-        lasting = [message for _, reason, message in refused if reason != "NotFound"]
-        return retry(lasting[0]) if lasting else DONE
+        failures = list_failed_writes(await self.write(key, ENDPOINTSLICES, requests))
+        persistent = [message for _, reason, message in failures if reason != "NotFound"]
+        return retry(persistent[0]) if persistent else DONE

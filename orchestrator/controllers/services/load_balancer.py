@@ -21,10 +21,10 @@ from orchestrator.client.view import View
 from orchestrator.controllers.machinery.actions import Action, Emit, RequeueAfter, SetStatus
 from orchestrator.controllers.machinery.controller import Controller
 
-RETRY = timedelta(seconds=30)
+RETRY_INTERVAL = timedelta(seconds=30)
 """How often a Service without an address looks for a free one."""
-LOOPBACK = "127."
-SHIFT = 8000
+LOOPBACK_PREFIX = "127."
+PORT_OFFSET = 8000
 """Added to a reserved port that has no node port: 80 becomes 8080, and 443 becomes 8443."""
 
 
@@ -45,61 +45,73 @@ class LoadBalancers(Controller, kind=SERVICES):
         self._on_loopback = on_loopback
         self._first_port = first_port
         self._pool = pool
-        self._given: dict[str, str] = {}
+        self._assigned: dict[str, str] = {}
         """The address of each Service by its uid. The cache may not show the newest ones yet."""
 
     def plan(self, obj: View, observed: Any, now: datetime) -> tuple[Action, ...] | None:
         if obj.spec.get("loadBalancerClass"):
             return None
-        self._given.pop(obj.uid, None)
-        wanted = cluster = addresses(obj.spec)
+        self._assigned.pop(obj.uid, None)
+        desired = cluster_ips = list_balancer_cluster_ips(obj.spec)
         if self._pool:
-            wanted = [found for one in cluster if (found := one if ":" in one else self._choose(obj))]
+            desired = [
+                assigned
+                for cluster_ip in cluster_ips
+                if (assigned := cluster_ip if ":" in cluster_ip else self._assign_address(obj))
+            ]
         elif self._on_loopback:
-            wanted = [LOOPBACK + one.partition(".")[2] for one in cluster]
-        made: list[Action] = []
-        ports = usable_ports(obj.spec, self._first_port()) if wanted and wanted[0].startswith(LOOPBACK) else []
-        if held(obj) != wanted or _held_ports(obj) != ports:
-            ingress = [{"ip": address, **({"ports": ports} if ports else {})} for address in wanted]
-            made.append(SetStatus({"loadBalancer": {"ingress": ingress or None}}))
-            made += _replacements(obj.spec, wanted[0], ports) if ports else ()
-        if len(wanted) < len(cluster):
-            asked = obj.spec.get("loadBalancerIP")
-            text = f"expected a free address of loadBalancerAddresses, found {asked or 'none'}"
-            made += [Emit("NoAddress", text, warning=True), RequeueAfter(RETRY)]
-        return tuple(made)
+            desired = [LOOPBACK_PREFIX + cluster_ip.partition(".")[2] for cluster_ip in cluster_ips]
+        actions: list[Action] = []
+        ports = (
+            compute_usable_ports(obj.spec, self._first_port())
+            if desired and desired[0].startswith(LOOPBACK_PREFIX)
+            else []
+        )
+        if list_ingress_ips(obj) != desired or _list_ingress_ports(obj) != ports:
+            ingress = [{"ip": address, **({"ports": ports} if ports else {})} for address in desired]
+            actions.append(SetStatus({"loadBalancer": {"ingress": ingress or None}}))
+            actions += _build_port_replaced_event(obj.spec, desired[0], ports) if ports else ()
+        if len(desired) < len(cluster_ips):
+            requested = obj.spec.get("loadBalancerIP")
+            text = f"expected a free address of loadBalancerAddresses, found {requested or 'none'}"
+            actions += [Emit("NoAddress", text, warning=True), RequeueAfter(RETRY_INTERVAL)]
+        return tuple(actions)
 
-    def _choose(self, obj: View) -> str:
+    def _assign_address(self, obj: View) -> str:
         """The address that the Service asks for, or has, or else the first free one of the pool; "" for none."""
-        others = {view.uid: held(view) for view in self.cache(SERVICES).list() if view.uid != obj.uid}
-        self._given = {uid: address for uid, address in self._given.items() if uid in others}
-        used = {*self._given.values(), *(address for found in others.values() for address in found)}
-        asked = obj.spec.get("loadBalancerIP")
-        usable = (one for one in ([asked] if asked else self._candidates(obj)) if one not in used)
-        chosen = next(filter(self._has, usable), "")
+        others = {view.uid: list_ingress_ips(view) for view in self.cache(SERVICES).list() if view.uid != obj.uid}
+        self._assigned = {uid: address for uid, address in self._assigned.items() if uid in others}
+        used = {*self._assigned.values(), *(address for ingress_ips in others.values() for address in ingress_ips)}
+        requested = obj.spec.get("loadBalancerIP")
+        usable = (
+            candidate
+            for candidate in ([requested] if requested else self._iter_candidate_addresses(obj))
+            if candidate not in used
+        )
+        chosen = next(filter(self._is_in_pool, usable), "")
         if chosen:
-            self._given[obj.uid] = chosen
+            self._assigned[obj.uid] = chosen
         return chosen
 
-    def _candidates(self, obj: View) -> Iterator[str]:
-        yield from held(obj)
+    def _iter_candidate_addresses(self, obj: View) -> Iterator[str]:
+        yield from list_ingress_ips(obj)
         for network in self._pool:
-            yield from (str(one) for one in network if _is_plain(one))
+            yield from (str(address) for address in network if _is_usable_host_address(address))
 
-    def _has(self, address: str) -> bool:
+    def _is_in_pool(self, address: str) -> bool:
         try:
-            found = IPv4Address(address)
+            parsed = IPv4Address(address)
         except ValueError:
             return False
-        return any(found in network for network in self._pool)
+        return any(parsed in network for network in self._pool)
 
 
-def addresses(spec: Object) -> list[str]:
+def list_balancer_cluster_ips(spec: Object) -> list[str]:
     """The cluster addresses of a load balancer; none for Services of other types."""
     return list(spec.get("clusterIPs") or ()) if spec.get("type") == "LoadBalancer" else []
 
 
-def usable_ports(spec: Object, first: int) -> list[Object]:
+def compute_usable_ports(spec: Object, first: int) -> list[Object]:
     """The ports for the status, where those under ``first`` are replaced; none if there is nothing to replace.
 
     The replacement is the node port, because ``kubectl get service`` shows it.
@@ -108,35 +120,37 @@ def usable_ports(spec: Object, first: int) -> list[Object]:
     if all(port["port"] >= first for port in ports):
         return []
     taken = {port["port"] for port in ports}
-    found: list[Object] = []
+    status_ports: list[Object] = []
     for port in ports:
         number = port["port"]
         if number < first:
-            number = port.get("nodePort") or number + SHIFT
+            number = port.get("nodePort") or number + PORT_OFFSET
             while number in taken:
-                number += SHIFT
-        found.append({"port": number, "protocol": port.get("protocol", "TCP")})
-    return found
+                number += PORT_OFFSET
+        status_ports.append({"port": number, "protocol": port.get("protocol", "TCP")})
+    return status_ports
 
 
-def _replacements(spec: Object, address: str, ports: Sequence[Object]) -> list[Action]:
-    pairs = ((own["port"], used["port"]) for own, used in zip(spec["ports"], ports, strict=True))
-    text = "; ".join(f"port {own} needs root, served at {address}:{used}" for own, used in pairs if own != used)
+def _build_port_replaced_event(spec: Object, address: str, ports: Sequence[Object]) -> list[Action]:
+    pairs = ((declared["port"], used["port"]) for declared, used in zip(spec["ports"], ports, strict=True))
+    text = "; ".join(
+        f"port {declared} needs root, served at {address}:{used}" for declared, used in pairs if declared != used
+    )
     return [Emit("PortReplaced", text)]
 
 
-def held(view: View) -> list[str]:
-    return [one.get("ip") or "" for one in _ingress(view)]
+def list_ingress_ips(view: View) -> list[str]:
+    return [entry.get("ip") or "" for entry in _get_ingress_entries(view)]
 
 
-def _held_ports(view: View) -> list[Object]:
-    return [port for one in _ingress(view) for port in one.get("ports") or ()]
+def _list_ingress_ports(view: View) -> list[Object]:
+    return [port for entry in _get_ingress_entries(view) for port in entry.get("ports") or ()]
 
 
-def _ingress(view: View) -> Iterable[Object]:
+def _get_ingress_entries(view: View) -> Iterable[Object]:
     return (view.status.get("loadBalancer") or {}).get("ingress") or ()
 
 
-def _is_plain(address: IPv4Address) -> bool:
+def _is_usable_host_address(address: IPv4Address) -> bool:
     """False for an address that ends in 0 or 255, which some devices mistake for a network or broadcast address."""
     return int(address) & 0xFF not in (0, 0xFF)

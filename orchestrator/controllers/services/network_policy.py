@@ -14,14 +14,15 @@ from orchestrator.client.view import View
 from orchestrator.controllers.machinery.actions import Action, Emit
 from orchestrator.controllers.machinery.controller import Controller
 
-TEXT = "the policy is stored, but this cluster's network does not enforce it: all traffic stays allowed"
+NOT_ENFORCED_MESSAGE = "the policy is stored, but this cluster's network does not enforce it: all traffic stays allowed"
 
 
 class NetworkPolicies(Controller, kind=NETWORKPOLICIES):
     def __init__(self, *args: Any, enforced: Callable[[], bool] = lambda: False, **options: Any) -> None:
-        """``enforced`` returns whether some component enforces policies. That component reports its own failures."""
+        """Create the controller. ``enforced`` returns whether some component enforces policies. That component reports
+        its own failures."""
         super().__init__(*args, **options)
         self._enforced = enforced
 
     def plan(self, obj: View, observed: Any, now: datetime) -> Action | None:
-        return None if self._enforced() else Emit("NotEnforced", TEXT, warning=True)
+        return None if self._enforced() else Emit("NotEnforced", NOT_ENFORCED_MESSAGE, warning=True)

@@ -2,5 +2,6 @@
 
 ``stage`` reads a Stage, ``queries`` evaluates its expressions, ``lifecycle`` chooses the next Stage of an object with
 its delay, and ``steps`` works out the changes from the templates, which have the ``functions`` of KWOK. These are pure.
-``player`` has the controllers that perform the changes, and ``claims`` tells the kubelets which pods follow Stages.
+``controllers`` has the controllers that perform the changes, and ``claims`` tells the kubelets which pods follow
+Stages.
 """

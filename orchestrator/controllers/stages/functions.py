@@ -12,10 +12,10 @@ from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.cache import Cache
 from orchestrator.version import __version__
 
-Functions = Mapping[str, Callable[..., Any]]
-CONDITIONS = [
-    {"type": type, "status": status, "reason": reason, "message": message}
-    for type, status, reason, message in (
+TemplateFunctions = Mapping[str, Callable[..., Any]]
+NODE_CONDITIONS = [
+    {"type": condition_type, "status": status, "reason": reason, "message": message}
+    for condition_type, status, reason, message in (
         ("Ready", "True", "KubeletReady", "kubelet is posting ready status"),
         ("MemoryPressure", "False", "KubeletHasSufficientMemory", "kubelet has sufficient memory available"),
         ("DiskPressure", "False", "KubeletHasNoDiskPressure", "kubelet has no disk pressure"),
@@ -28,48 +28,49 @@ LOOPBACK = "127.0.0.1"
 """The address of a simulated node, before its kubelet has written it."""
 
 
-def functions(
+def build_template_functions(
     now: Callable[[], float], nodes: Cache, pods: Cache, address: Callable[[], str], node: Callable[[], str]
-) -> Functions:
-    """``address`` returns a free address for a pod, ``node`` the name of the node of the object that changes."""
-    began = rfc3339(now())
+) -> TemplateFunctions:
+    """Build the template functions. ``address`` returns a free address for a pod, and ``node`` the name of the node of
+    the object that changes."""
+    start_time = rfc3339(now())
 
-    def node_addresses(name: str) -> list[str]:
+    def get_node_addresses(name: str) -> list[str]:
         node = nodes.get_key(name)
         listed = node.status.get("addresses") or () if node is not None else ()
-        return [one["address"] for one in listed if one.get("type") == "InternalIP"] or [LOOPBACK]
+        return [entry["address"] for entry in listed if entry.get("type") == "InternalIP"] or [LOOPBACK]
 
-    def pod_addresses(node: str, host: bool, uid: str, name: str, namespace: str) -> list[str]:
+    def get_pod_addresses(node: str, host: bool, uid: str, name: str, namespace: str) -> list[str]:
         """The pod's IP addresses: the node's if ``host`` is set, else its current address or a new one."""
         if host:
-            return node_addresses(node)
+            return get_node_addresses(node)
         pod = pods.get_key(f"{namespace}/{name}")
-        held = pod.status.get("podIP") if pod is not None and pod.uid == uid else None
-        return [held or address()]
+        current_ip = pod.status.get("podIP") if pod is not None and pod.uid == uid else None
+        return [current_ip or address()]
 
     return {
         "Now": lambda: rfc3339(now()),
-        "StartTime": lambda: began,
+        "StartTime": lambda: start_time,
         "Version": lambda: __version__,
-        "Quote": _quote,
-        "YAML": _yaml,
-        "NodeConditions": lambda: CONDITIONS,
+        "Quote": _quote_as_json,
+        "YAML": _format_yaml,
+        "NodeConditions": lambda: NODE_CONDITIONS,
         "NodeName": node,
-        "NodeIP": lambda: node_addresses(node())[0],
-        "NodeIPWith": lambda name: node_addresses(name)[0],
-        "NodeIPsWith": node_addresses,
+        "NodeIP": lambda: get_node_addresses(node())[0],
+        "NodeIPWith": lambda name: get_node_addresses(name)[0],
+        "NodeIPsWith": get_node_addresses,
         "PodIP": address,
-        "PodIPWith": lambda *about: pod_addresses(*about)[0],
-        "PodIPsWith": pod_addresses,
+        "PodIPWith": lambda *args: get_pod_addresses(*args)[0],
+        "PodIPsWith": get_pod_addresses,
         "NodePort": lambda: KUBELET_PORT,
     }
 
 
-def _quote(value: Any) -> str:
-    made = json.dumps(value, ensure_ascii=False, separators=(",", ":"))
-    return made if isinstance(value, str) else json.dumps(made, ensure_ascii=False)
+def _quote_as_json(value: Any) -> str:
+    encoded = json.dumps(value, ensure_ascii=False, separators=(",", ":"))
+    return encoded if isinstance(value, str) else json.dumps(encoded, ensure_ascii=False)
 
 
-def _yaml(value: Any, indent: int = 0) -> str:
-    made: str = yaml.safe_dump(value, default_flow_style=False)
-    return ("\n" + made).replace("\n", "\n" + "  " * indent) if indent > 0 else made
+def _format_yaml(value: Any, indent: int = 0) -> str:
+    dumped: str = yaml.safe_dump(value, default_flow_style=False)
+    return ("\n" + dumped).replace("\n", "\n" + "  " * indent) if indent > 0 else dumped

@@ -8,19 +8,19 @@ import jq
 
 from orchestrator.api.cel.checker import Environment
 from orchestrator.api.cel.errors import CelError
-from orchestrator.api.cel.plain import plain
+from orchestrator.api.cel.plain import convert_to_json
 from orchestrator.api.cel.program import Program, compile_program
 from orchestrator.api.cel.types import DYN
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.controllers.stages.errors import StageError
-from orchestrator.controllers.stages.stage import Expression
+from orchestrator.controllers.stages.stage import StageExpression
 
-Found = dict[Expression, list[Any] | None]
+QueryResults = dict[StageExpression, list[Any] | None]
 """The values that each expression finds, without nulls; None if it fails."""
 
 
-def check(expression: Expression) -> None:
-    """Raises ``StageError``."""
+def validate_expression(expression: StageExpression) -> None:
+    """Check that the expression compiles. Raises ``StageError``."""
     try:
         if expression.language == "cel":
             compile_program(expression.text, Environment({"self": DYN}))
@@ -30,21 +30,23 @@ def check(expression: Expression) -> None:
         raise StageError(f"{expression.text}: {' '.join(str(error).split())}") from error
 
 
-class Queries:
-    def __init__(self, expressions: set[Expression]) -> None:
-        """All ``expressions`` must have passed ``check``."""
-        self._jq = [one for one in expressions if one.language == "jq"]
-        self._cel: dict[Expression, Program] = {
-            one: compile_program(one.text, Environment({"self": DYN})) for one in expressions if one.language == "cel"
+class StageQueries:
+    def __init__(self, expressions: set[StageExpression]) -> None:
+        """All ``expressions`` must have passed ``validate_expression``."""
+        self._jq = [expression for expression in expressions if expression.language == "jq"]
+        self._cel: dict[StageExpression, Program] = {
+            expression: compile_program(expression.text, Environment({"self": DYN}))
+            for expression in expressions
+            if expression.language == "cel"
         }
-        parts = [f"(try [{one.text}\n | select(. != null)] catch null)" for one in self._jq]
+        parts = [f"(try [{expression.text}\n | select(. != null)] catch null)" for expression in self._jq]
         self._program = jq.compile(f"[{', '.join(parts)}]") if parts else None
 
-    def run(self, obj: Object) -> Found:
-        found: Found = {}
+    def evaluate(self, obj: Object) -> QueryResults:
+        results: QueryResults = {}
         if self._program is not None:
-            found.update(zip(self._jq, self._program.input_value(obj).first(), strict=True))
+            results.update(zip(self._jq, self._program.input_value(obj).first(), strict=True))
         for expression, program in self._cel.items():
             outcome = program.evaluate(obj)
-            found[expression] = None if outcome.problem else [plain(outcome.value)]
-        return found
+            results[expression] = None if outcome.problem else [convert_to_json(outcome.value)]
+        return results

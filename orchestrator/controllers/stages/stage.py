@@ -10,51 +10,51 @@ import msgspec
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.gotemplate import Template, TemplateError
 from orchestrator.controllers.stages.errors import StageError
-from orchestrator.controllers.stages.functions import Functions
+from orchestrator.controllers.stages.functions import TemplateFunctions
 
 OPERATORS = ("In", "NotIn", "Exists", "DoesNotExist")
-PATCHES = ("json", "merge", "strategic")
-APPLIES = ("apply", "merge", "strategic")
+PATCH_STEP_TYPES = ("json", "merge", "strategic")
+APPLY_STEP_TYPES = ("apply", "merge", "strategic")
 
 
-class Expression(msgspec.Struct, frozen=True):
-    """``text`` in the language ``jq`` or ``cel``."""
+class StageExpression(msgspec.Struct, frozen=True):
+    """An expression of a Stage: ``text`` in the language ``jq`` or ``cel``."""
 
     language: str
     text: str
 
 
-class Requirement(msgspec.Struct, frozen=True):
+class StageRequirement(msgspec.Struct, frozen=True):
     """An entry of a Stage's ``matchExpressions``: ``operator`` compares the expression's results with ``values``.
 
     ``operator`` is "" for a CEL expression, whose result is already true or false.
     """
 
-    expression: Expression
+    expression: StageExpression
     operator: str = ""
     values: tuple[str, ...] = ()
 
 
-class Amount(msgspec.Struct, frozen=True):
+class OverridableValue(msgspec.Struct, frozen=True):
     """A default ``value``, and an optional expression that reads an overriding value from the object."""
 
     value: float | None = None
-    source: Expression | None = None
+    source: StageExpression | None = None
 
 
-class Emit(msgspec.Struct, frozen=True):
+class EventStep(msgspec.Struct, frozen=True):
     type: str
     reason: str
     message: str
 
 
-class Finalizers(msgspec.Struct, frozen=True):
+class FinalizersStep(msgspec.Struct, frozen=True):
     add: tuple[str, ...]
     remove: tuple[str, ...]
     empty: bool
 
 
-class Change(msgspec.Struct, frozen=True):
+class PatchStep(msgspec.Struct, frozen=True):
     """A patch of the selected object or, with ``applies``, of the object that the template describes."""
 
     template: Template
@@ -64,119 +64,129 @@ class Change(msgspec.Struct, frozen=True):
     applies: bool = False
 
 
-class Remove(msgspec.Struct, frozen=True):
+class DeleteStep(msgspec.Struct, frozen=True):
     """Delete the object."""
 
 
-Step = Emit | Finalizers | Change | Remove
+StageStep = EventStep | FinalizersStep | PatchStep | DeleteStep
 
 
 class Stage(msgspec.Struct, frozen=True):
     name: str
     labels: Mapping[str, str]
     annotations: Mapping[str, str]
-    requirements: tuple[Requirement, ...]
-    weight: Amount
-    delay: Amount
-    jitter: Amount
-    steps: tuple[Step, ...]
+    requirements: tuple[StageRequirement, ...]
+    weight: OverridableValue
+    delay: OverridableValue
+    jitter: OverridableValue
+    steps: tuple[StageStep, ...]
 
 
-def read(document: Object, functions: Functions) -> Stage | None:
+def parse_stage(document: Object, functions: TemplateFunctions) -> Stage | None:
     """Parses a Stage; returns None if it has no selector. Raises ``StageError``."""
-    spec = _map(document, "spec")
+    spec = _get_object_field(document, "spec")
     selector = spec.get("selector")
     if selector is None:
         return None
-    delay = _map(spec, "delay")
+    delay = _get_object_field(spec, "delay")
     return Stage(
         name=document["metadata"]["name"],
-        labels=_map(selector, "matchLabels"),
-        annotations=_map(selector, "matchAnnotations"),
-        requirements=tuple(map(_requirement, _list(selector, "matchExpressions"))),
-        weight=Amount(spec.get("weight", 0), _source(spec.get("weightFrom"))),
-        delay=_seconds(delay, "duration") if delay else Amount(),
-        jitter=_seconds(delay, "jitterDuration"),
-        steps=tuple(_steps(_list(spec, "steps") or _next(_map(spec, "next")), functions)),
+        labels=_get_object_field(selector, "matchLabels"),
+        annotations=_get_object_field(selector, "matchAnnotations"),
+        requirements=tuple(map(_parse_requirement, _get_list_field(selector, "matchExpressions"))),
+        weight=OverridableValue(spec.get("weight", 0), _parse_value_source(spec.get("weightFrom"))),
+        delay=_parse_duration(delay, "duration") if delay else OverridableValue(),
+        jitter=_parse_duration(delay, "jitterDuration"),
+        steps=tuple(
+            _parse_steps(
+                _get_list_field(spec, "steps") or _convert_legacy_next(_get_object_field(spec, "next")), functions
+            )
+        ),
     )
 
 
-def _map(of: Mapping[str, Any], name: str) -> Mapping[str, Any]:
-    found = of.get(name) or {}
-    if not isinstance(found, dict):
-        raise StageError(f"{name}: expected an object, found {found!r}")
-    return found
+def _get_object_field(parent: Mapping[str, Any], name: str) -> Mapping[str, Any]:
+    value = parent.get(name) or {}
+    if not isinstance(value, dict):
+        raise StageError(f"{name}: expected an object, found {value!r}")
+    return value
 
 
-def _list(of: Mapping[str, Any], name: str) -> Sequence[Mapping[str, Any]]:
-    found = of.get(name) or []
-    if not isinstance(found, list) or not all(isinstance(one, dict) for one in found):
-        raise StageError(f"{name}: expected a list of objects, found {found!r}")
-    return found
+def _get_list_field(parent: Mapping[str, Any], name: str) -> Sequence[Mapping[str, Any]]:
+    value = parent.get(name) or []
+    if not isinstance(value, list) or not all(isinstance(item, dict) for item in value):
+        raise StageError(f"{name}: expected a list of objects, found {value!r}")
+    return value
 
 
-def _requirement(given: Mapping[str, Any]) -> Requirement:
-    if "cel" in given:
-        return Requirement(Expression("cel", str(_map(given, "cel").get("expression", ""))))
-    query = _map(given, "jq") or given
+def _parse_requirement(document: Mapping[str, Any]) -> StageRequirement:
+    if "cel" in document:
+        return StageRequirement(StageExpression("cel", str(_get_object_field(document, "cel").get("expression", ""))))
+    query = _get_object_field(document, "jq") or document
     operator, values = query.get("operator", ""), tuple(query.get("values") or ())
     if operator not in OPERATORS:
         raise StageError(f"operator: expected one of {', '.join(OPERATORS)}, found {operator!r}")
     if bool(values) is not operator.endswith("In"):
         raise StageError(f"values: In and NotIn need some, Exists and DoesNotExist have none; found {list(values)}")
-    return Requirement(Expression("jq", str(query.get("key", ""))), operator, values)
+    return StageRequirement(StageExpression("jq", str(query.get("key", ""))), operator, values)
 
 
-def _source(given: Mapping[str, Any] | None) -> Expression | None:
-    if not given:
+def _parse_value_source(document: Mapping[str, Any] | None) -> StageExpression | None:
+    if not document:
         return None
     for language in ("cel", "jq"):
-        if language in given:
-            return Expression(language, str(_map(given, language).get("expression", "")))
-    return Expression("jq", str(given.get("expressionFrom", "")))
+        if language in document:
+            return StageExpression(language, str(_get_object_field(document, language).get("expression", "")))
+    return StageExpression("jq", str(document.get("expressionFrom", "")))
 
 
-def _seconds(delay: Mapping[str, Any], name: str) -> Amount:
+def _parse_duration(delay: Mapping[str, Any], name: str) -> OverridableValue:
     fixed = delay.get(f"{name}Milliseconds")
     if fixed is None and name == "duration":
         fixed = 0
-    return Amount(None if fixed is None else fixed / 1000, _source(delay.get(f"{name}From")))
+    return OverridableValue(None if fixed is None else fixed / 1000, _parse_value_source(delay.get(f"{name}From")))
 
 
-def _next(given: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+def _convert_legacy_next(document: Mapping[str, Any]) -> list[Mapping[str, Any]]:
     """The steps of the older field ``next``."""
-    steps: list[Mapping[str, Any]] = [{name: given[name]} for name in ("event", "finalizers") if given.get(name)]
-    if given.get("patches"):
-        steps += [{"patch": patch} for patch in _list(given, "patches")]
-    elif given.get("statusTemplate"):
-        place = given.get("statusSubresource", "status")
-        steps.append({"patch": {"subresource": place, "root": "status", "template": given["statusTemplate"]}})
-    return [*steps, {"delete": True}] if given.get("delete") else steps
+    steps: list[Mapping[str, Any]] = [{name: document[name]} for name in ("event", "finalizers") if document.get(name)]
+    if document.get("patches"):
+        steps += [{"patch": patch} for patch in _get_list_field(document, "patches")]
+    elif document.get("statusTemplate"):
+        subresource = document.get("statusSubresource", "status")
+        steps.append({"patch": {"subresource": subresource, "root": "status", "template": document["statusTemplate"]}})
+    return [*steps, {"delete": True}] if document.get("delete") else steps
 
 
-def _steps(given: Sequence[Mapping[str, Any]], functions: Functions) -> list[Step]:
-    steps: list[Step] = []
-    for one in given:
-        if event := _map(one, "event"):
-            steps.append(Emit(*(str(event.get(name, "")) for name in ("type", "reason", "message"))))
-        if change := _map(one, "finalizers"):
-            names = [tuple(str(item.get("value", "")) for item in _list(change, key)) for key in ("add", "remove")]
-            steps.append(Finalizers(names[0], names[1], bool(change.get("empty"))))
-        if one.get("delete"):
-            steps.append(Remove())
-        elif patch := _map(one, "patch"):
-            steps.append(_change(patch, "strategic", PATCHES, functions))
-        elif apply := _map(one, "apply"):
-            steps.append(msgspec.structs.replace(_change(apply, "apply", APPLIES, functions), applies=True))
+def _parse_steps(documents: Sequence[Mapping[str, Any]], functions: TemplateFunctions) -> list[StageStep]:
+    steps: list[StageStep] = []
+    for document in documents:
+        if event := _get_object_field(document, "event"):
+            steps.append(EventStep(*(str(event.get(name, "")) for name in ("type", "reason", "message"))))
+        if change := _get_object_field(document, "finalizers"):
+            names = [
+                tuple(str(item.get("value", "")) for item in _get_list_field(change, key)) for key in ("add", "remove")
+            ]
+            steps.append(FinalizersStep(names[0], names[1], bool(change.get("empty"))))
+        if document.get("delete"):
+            steps.append(DeleteStep())
+        elif patch := _get_object_field(document, "patch"):
+            steps.append(_parse_patch_step(patch, "strategic", PATCH_STEP_TYPES, functions))
+        elif apply := _get_object_field(document, "apply"):
+            steps.append(
+                msgspec.structs.replace(_parse_patch_step(apply, "apply", APPLY_STEP_TYPES, functions), applies=True)
+            )
     return steps
 
 
-def _change(given: Mapping[str, Any], standard: str, types: tuple[str, ...], functions: Functions) -> Change:
-    type = given.get("type") or standard
-    if type not in types:
-        raise StageError(f"type: expected one of {', '.join(types)}, found {type!r}")
+def _parse_patch_step(
+    document: Mapping[str, Any], default_type: str, types: tuple[str, ...], functions: TemplateFunctions
+) -> PatchStep:
+    patch_type = document.get("type") or default_type
+    if patch_type not in types:
+        raise StageError(f"type: expected one of {', '.join(types)}, found {patch_type!r}")
     try:
-        template = Template(str(given.get("template", "")).strip(), functions)
+        template = Template(str(document.get("template", "")).strip(), functions)
     except TemplateError as error:
         raise StageError(f"template: {error}") from error
-    return Change(template, type, given.get("root", ""), given.get("subresource", ""))
+    return PatchStep(template, patch_type, document.get("root", ""), document.get("subresource", ""))

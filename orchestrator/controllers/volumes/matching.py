@@ -13,38 +13,38 @@ from orchestrator.apimachinery.selectors import from_label_selector
 from orchestrator.client.cache import index_of_spec
 from orchestrator.client.view import View
 
-MAX_RESTS = 2048
+MAX_CACHED_SPECS = 2048
 """Size of the cache that records whether an encoded pod spec mentions claims."""
 
-CONSUMED = "claims"
+BY_CLAIM = "claims"
 """Index of pods: the keys of the claims that they use."""
-REFERRED = "claimRef"
+BY_CLAIM_REF = "claimRef"
 """Index of volumes: the key of the claim in ``claimRef``."""
-PENDING = "pending"
+BY_PENDING_CLASS = "pending"
 """Index of unbound claims: their StorageClass."""
-NAMED = "volumeName"
+BY_VOLUME_NAME = "volumeName"
 """Index of claims: the volume in ``volumeName``."""
 
 
-def class_of(view: View) -> str:
+def get_storage_class_name(view: View) -> str:
     """The StorageClass of a claim or volume; "" for none."""
     return str(view.annotations.get(BETA_CLASS) or view.spec.get("storageClassName") or "")
 
 
 @index_of_spec
-def consumed(pod: View) -> tuple[str, ...]:
+def list_pod_claim_keys(pod: View) -> tuple[str, ...]:
     """The keys of the claims that a pod uses. Most pods use none, which a search of their encoded spec shows."""
-    if not _may_claim(pod.encoded.rest):
+    if not _may_use_claims(pod.encoded.rest):
         return ()
-    return tuple(f"{pod.namespace}/{name}" for name in _claim_names(pod))
+    return tuple(f"{pod.namespace}/{name}" for name in _iter_claim_names(pod))
 
 
-@lru_cache(MAX_RESTS)
-def _may_claim(rest: bytes) -> bool:
+@lru_cache(MAX_CACHED_SPECS)
+def _may_use_claims(rest: bytes) -> bool:
     return b"persistentVolumeClaim" in rest or b"ephemeral" in rest
 
 
-def _claim_names(pod: View) -> Iterable[str]:
+def _iter_claim_names(pod: View) -> Iterable[str]:
     for volume in pod.spec.get("volumes") or ():
         if "persistentVolumeClaim" in volume:
             yield volume["persistentVolumeClaim"]["claimName"]
@@ -52,28 +52,28 @@ def _claim_names(pod: View) -> Iterable[str]:
             yield f"{pod.name}-{volume['name']}"
 
 
-def referred(volume: View) -> tuple[str, ...]:
+def index_by_claim_ref(volume: View) -> tuple[str, ...]:
     reference = volume.spec.get("claimRef")
     return (f"{reference.get('namespace', '')}/{reference.get('name', '')}",) if reference else ()
 
 
-def pending(claim: View) -> tuple[str, ...]:
-    return () if claim.status.get("phase") == "Bound" or claim.deleting else (class_of(claim),)
+def index_pending_by_class(claim: View) -> tuple[str, ...]:
+    return () if claim.status.get("phase") == "Bound" or claim.deleting else (get_storage_class_name(claim),)
 
 
-def named_volume(claim: View) -> tuple[str, ...]:
+def index_by_volume_name(claim: View) -> tuple[str, ...]:
     name = claim.spec.get("volumeName")
     return (name,) if name else ()
 
 
-def is_for(volume: View, claim: View) -> bool:
+def is_reserved_for(volume: View, claim: View) -> bool:
     """Whether the volume's ``claimRef`` means this claim; without a uid in it, any claim of that name."""
     reference = volume.spec.get("claimRef") or {}
-    named = (reference.get("namespace"), reference.get("name")) == (claim.namespace, claim.name)
-    return named and reference.get("uid", "") in ("", claim.uid)
+    name_matches = (reference.get("namespace"), reference.get("name")) == (claim.namespace, claim.name)
+    return name_matches and reference.get("uid", "") in ("", claim.uid)
 
 
-def reference_to(claim: View) -> Object:
+def build_claim_ref(claim: View) -> Object:
     """The ``claimRef`` that reserves a volume for this claim."""
     return {
         "apiVersion": "v1",
@@ -85,45 +85,51 @@ def reference_to(claim: View) -> Object:
     }
 
 
-def requested(claim: View) -> Quantity:
+def get_requested_storage(claim: View) -> Quantity:
     requests = (claim.spec.get("resources") or {}).get("requests") or {}
     return Quantity.parse(requests.get("storage", "0"))
 
 
-def capacity(volume: View) -> Quantity:
+def get_volume_capacity(volume: View) -> Quantity:
     return Quantity.parse((volume.spec.get("capacity") or {}).get("storage", "0"))
 
 
-def suits(volume: View, claim: View) -> bool:
-    """Whether class, volume mode, access modes and size fit. The claim's selector is checked in ``choose``."""
-    wanted, offered = claim.spec, volume.spec
+def is_suitable_volume(volume: View, claim: View) -> bool:
+    """Whether class, volume mode, access modes and size fit. The claim's selector is checked in ``choose_volume``."""
+    claim_spec, volume_spec = claim.spec, volume.spec
     return (
-        class_of(volume) == class_of(claim)
-        and offered.get("volumeMode", "Filesystem") == wanted.get("volumeMode", "Filesystem")
-        and set(wanted.get("accessModes") or ()) <= set(offered.get("accessModes") or ())
-        and capacity(volume) >= requested(claim)
+        get_storage_class_name(volume) == get_storage_class_name(claim)
+        and volume_spec.get("volumeMode", "Filesystem") == claim_spec.get("volumeMode", "Filesystem")
+        and set(claim_spec.get("accessModes") or ()) <= set(volume_spec.get("accessModes") or ())
+        and get_volume_capacity(volume) >= get_requested_storage(claim)
     )
 
 
-def reachable(volume: View, node: View | None) -> bool:
+def is_reachable_from(volume: View, node: View | None) -> bool:
     """Whether the volume's node affinity allows ``node``; None: the node is not known yet."""
     required = ((volume.spec.get("nodeAffinity") or {}).get("required") or {}).get("nodeSelectorTerms")
     return node is None or matches_terms(required, node.name, node.labels)
 
 
-def choose(claim: View, volumes: Iterable[View], node: View | None) -> View | None:
+def choose_volume(claim: View, volumes: Iterable[View], node: View | None) -> View | None:
     """The volume reserved for the claim, or else the smallest available one that suits it."""
-    free: list[View] = []
+    available: list[View] = []
     for volume in volumes:
         if volume.deleting:
             continue
         if volume.spec.get("claimRef"):
-            if is_for(volume, claim) and (volume.spec["claimRef"].get("uid") or suits(volume, claim)):
+            if is_reserved_for(volume, claim) and (
+                volume.spec["claimRef"].get("uid") or is_suitable_volume(volume, claim)
+            ):
                 return volume
-        elif volume.status.get("phase") == "Available" and suits(volume, claim) and reachable(volume, node):
-            free.append(volume)
-    stated = claim.spec.get("selector")
-    if stated:
-        selector = from_label_selector(stated)
-        free = [volume for volume in free if selector.matches(volume.labels)]
-    return min(free, key=lambda volume: (capacity(volume).nanos, volume.name), default=None)
+        elif (
+            volume.status.get("phase") == "Available"
+            and is_suitable_volume(volume, claim)
+            and is_reachable_from(volume, node)
+        ):
+            available.append(volume)
+    label_selector = claim.spec.get("selector")
+    if label_selector:
+        selector = from_label_selector(label_selector)
+        available = [volume for volume in available if selector.matches(volume.labels)]
+    return min(available, key=lambda volume: (get_volume_capacity(volume).nanos, volume.name), default=None)

@@ -11,30 +11,30 @@ from typing import Any
 
 from orchestrator.api.volumes import LOCAL_PROVISIONER, PROVISIONED_BY, PROVISIONER, SELECTED_NODE
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.quantity import compare
+from orchestrator.apimachinery.quantity import compare_quantities
 from orchestrator.client.cache import Index
 from orchestrator.client.kinds import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES, Kind
-from orchestrator.client.protocol import Options, Want
+from orchestrator.client.protocol import Options, ResponseDetail
 from orchestrator.client.requests import create, delete, list_, patch
 from orchestrator.client.view import View
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.controllers.machinery.keys import Watched, own_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, refusals, retry
-from orchestrator.controllers.machinery.pods import pod
+from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, retry
+from orchestrator.controllers.machinery.pods import get_pod_info
 from orchestrator.controllers.volumes.matching import (
-    CONSUMED,
-    class_of,
-    consumed,
-    reference_to,
+    BY_CLAIM,
+    build_claim_ref,
+    get_storage_class_name,
+    list_pod_claim_keys,
 )
 
 DEFAULT_CLASS = "standard"
-HOSTNAME = "kubernetes.io/hostname"
+HOSTNAME_LABEL = "kubernetes.io/hostname"
 
 RemoveDirectory = Callable[[str], Awaitable[None]]
 
 
-def default_class() -> Object:
+def build_default_storage_class() -> Object:
     """The StorageClass ``standard`` of a new cluster."""
     metadata = {"name": DEFAULT_CLASS, "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}
     return {
@@ -47,7 +47,7 @@ def default_class() -> Object:
     }
 
 
-def wants_volume(claim: View) -> bool:
+def needs_provisioning(claim: View) -> bool:
     return (
         not claim.deleting
         and not claim.spec.get("volumeName")
@@ -55,7 +55,7 @@ def wants_volume(claim: View) -> bool:
     )
 
 
-def wants_growth(claim: View) -> bool:
+def needs_expansion(claim: View) -> bool:
     """Whether a bound claim requests more storage than it has.
 
     Admission accepts such a request only if the StorageClass allows expansion.
@@ -66,34 +66,34 @@ def wants_growth(claim: View) -> bool:
         or claim.annotations.get(PROVISIONER) != LOCAL_PROVISIONER
     ):
         return False
-    return compare(requested(claim), (claim.status.get("capacity") or {}).get("storage", "0")) > 0
+    return compare_quantities(get_requested_size(claim), (claim.status.get("capacity") or {}).get("storage", "0")) > 0
 
 
-def requested(claim: View) -> str:
+def get_requested_size(claim: View) -> str:
     size: str = claim.spec["resources"]["requests"]["storage"]
     return size
 
 
-def volume_for(claim: View, storage_class: View, base_path: str, node: str) -> Object:
+def build_volume(claim: View, storage_class: View, base_path: str, node: str) -> Object:
     """A volume reserved for the claim; only ``node`` can use it, or any node if that is ""."""
     name = f"pvc-{claim.uid}"
     spec: Object = {
         "accessModes": claim.spec.get("accessModes") or [],
-        "capacity": {"storage": requested(claim)},
-        "claimRef": reference_to(claim),
+        "capacity": {"storage": get_requested_size(claim)},
+        "claimRef": build_claim_ref(claim),
         "hostPath": {"path": f"{base_path}/{claim.namespace}-{claim.name}-{name}", "type": "DirectoryOrCreate"},
         "persistentVolumeReclaimPolicy": storage_class.rest.get("reclaimPolicy", "Delete"),
-        "storageClassName": class_of(claim),
+        "storageClassName": get_storage_class_name(claim),
         "volumeMode": "Filesystem",
     }
     if node:
-        term = {"matchExpressions": [{"key": HOSTNAME, "operator": "In", "values": [node]}]}
+        term = {"matchExpressions": [{"key": HOSTNAME_LABEL, "operator": "In", "values": [node]}]}
         spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": [term]}}
     metadata = {"name": name, "annotations": {PROVISIONED_BY: LOCAL_PROVISIONER}}
     return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": spec}
 
 
-def to_remove(volume: View) -> bool:
+def should_reclaim(volume: View) -> bool:
     """Whether the volume was provisioned here, has lost its claim, and has the reclaim policy Delete."""
     return (
         volume.annotations.get(PROVISIONED_BY) == LOCAL_PROVISIONER
@@ -117,64 +117,64 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         self._remove_directory = remove_directory
 
     def watches(self) -> list[Watched]:
-        return [Watched(PERSISTENTVOLUMECLAIMS, _wanting), Watched(PERSISTENTVOLUMES, own_keys)]
+        return [Watched(PERSISTENTVOLUMECLAIMS, _keys_for_claim), Watched(PERSISTENTVOLUMES, own_keys)]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
-        return {STORAGECLASSES: {}, PODS: {CONSUMED: consumed}}
+        return {STORAGECLASSES: {}, PODS: {BY_CLAIM: list_pod_claim_keys}}
 
     async def reconcile(self, key: str) -> Outcome:
         if "/" not in key:
-            return await self._reclaim(key)
+            return await self._reclaim_volume(key)
         claim = self.cache(PERSISTENTVOLUMECLAIMS).get_key(key)
-        if claim is not None and wants_growth(claim):
-            return await self._grow(claim)
-        if claim is None or not wants_volume(claim):
+        if claim is not None and needs_expansion(claim):
+            return await self._expand_volume(claim)
+        if claim is None or not needs_provisioning(claim):
             return DONE
-        storage_class = self.cache(STORAGECLASSES).get_key(class_of(claim))
+        storage_class = self.cache(STORAGECLASSES).get_key(get_storage_class_name(claim))
         if storage_class is None or f"pvc-{claim.uid}" in self.cache(PERSISTENTVOLUMES):
             return DONE
-        if problem := _unsupported(claim):
-            self.event(PERSISTENTVOLUMECLAIMS, claim, "ProvisioningFailed", problem, warning=True)
+        if error := _describe_unsupported_claim(claim):
+            self.event(PERSISTENTVOLUMECLAIMS, claim, "ProvisioningFailed", error, warning=True)
             return DONE
-        made = volume_for(claim, storage_class, self._base_path, await self._node(claim))
-        refused = refusals(await self.write(key, PERSISTENTVOLUMES, [create(PERSISTENTVOLUMES, made)]))
-        if refused and refused[0][1] != "AlreadyExists":
-            text = f'failed to provision volume with StorageClass "{storage_class.name}": {refused[0][2]}'
+        volume = build_volume(claim, storage_class, self._base_path, await self._find_consumer_node(claim))
+        failures = list_failed_writes(await self.write(key, PERSISTENTVOLUMES, [create(PERSISTENTVOLUMES, volume)]))
+        if failures and failures[0][1] != "AlreadyExists":
+            text = f'failed to provision volume with StorageClass "{storage_class.name}": {failures[0][2]}'
             self.event(PERSISTENTVOLUMECLAIMS, claim, "ProvisioningFailed", text, warning=True)
-            return retry(refused[0][2])
-        text = f"Successfully provisioned volume {made['metadata']['name']}"
+            return retry(failures[0][2])
+        text = f"Successfully provisioned volume {volume['metadata']['name']}"
         self.event(PERSISTENTVOLUMECLAIMS, claim, "ProvisioningSucceeded", text)
         return DONE
 
-    async def _grow(self, claim: View) -> Outcome:
+    async def _expand_volume(self, claim: View) -> Outcome:
         """Record the larger size in the volume; the binder copies it to the claim. The directory has no size."""
         volume = self.cache(PERSISTENTVOLUMES).get_key(claim.spec.get("volumeName", ""))
         if volume is None or volume.annotations.get(PROVISIONED_BY) != LOCAL_PROVISIONER:
             return DONE
-        size = requested(claim)
-        if compare(size, volume.spec["capacity"]["storage"]) <= 0:
+        size = get_requested_size(claim)
+        if compare_quantities(size, volume.spec["capacity"]["storage"]) <= 0:
             return DONE
         change = {"metadata": {"resourceVersion": str(volume.revision)}, "spec": {"capacity": {"storage": size}}}
-        refused = refusals(
+        failures = list_failed_writes(
             await self.write(claim.key, PERSISTENTVOLUMES, [patch(PERSISTENTVOLUMES, volume.name, "", change)])
         )
-        if refused:
-            return retry(refused[0][2])
+        if failures:
+            return retry(failures[0][2])
         self.event(PERSISTENTVOLUMECLAIMS, claim, "VolumeResizeSuccessful", "Resize volume succeeded")
         return DONE
 
-    async def _node(self, claim: View) -> str:
+    async def _find_consumer_node(self, claim: View) -> str:
         """The node of the claim's first consumer; "" in a cluster of one node, where volumes need no affinity."""
         response = await self.client.request(list_(NODES, options=Options(limit=2)))
         if len(response.items or ()) < 2:
             return ""
-        users = self.cache(PODS).by_index(CONSUMED, claim.key)
-        placed = next((pod(user).node for user in users if pod(user).node), "")
+        users = self.cache(PODS).by_index(BY_CLAIM, claim.key)
+        placed = next((get_pod_info(user).node for user in users if get_pod_info(user).node), "")
         return claim.annotations.get(SELECTED_NODE, placed)
 
-    async def _reclaim(self, name: str) -> Outcome:
+    async def _reclaim_volume(self, name: str) -> Outcome:
         volume = self.cache(PERSISTENTVOLUMES).get_key(name)
-        if volume is None or not to_remove(volume):
+        if volume is None or not should_reclaim(volume):
             return DONE
         if self._remove_directory is not None:
             try:
@@ -182,12 +182,12 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
             except OSError as failure:
                 self.event(PERSISTENTVOLUMES, volume, "VolumeFailedDelete", str(failure), warning=True)
                 return retry(str(failure))
-        request = delete(PERSISTENTVOLUMES, name, uid=volume.uid, want=Want.REVISION)
-        refused = refusals(await self.write(name, PERSISTENTVOLUMES, [request]))
-        return retry(refused[0][2]) if refused and refused[0][1] != "NotFound" else DONE
+        request = delete(PERSISTENTVOLUMES, name, uid=volume.uid, want=ResponseDetail.REVISION)
+        failures = list_failed_writes(await self.write(name, PERSISTENTVOLUMES, [request]))
+        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
 
 
-def _unsupported(claim: View) -> str:
+def _describe_unsupported_claim(claim: View) -> str:
     if claim.spec.get("selector"):
         return "claim.spec.selector is not supported: expected none for a provisioned volume"
     if claim.spec.get("volumeMode", "Filesystem") != "Filesystem":
@@ -195,5 +195,5 @@ def _unsupported(claim: View) -> str:
     return ""
 
 
-def _wanting(old: View | None, new: View | None) -> Iterable[str]:
-    return (new.key,) if new is not None and (wants_volume(new) or wants_growth(new)) else ()
+def _keys_for_claim(old: View | None, new: View | None) -> Iterable[str]:
+    return (new.key,) if new is not None and (needs_provisioning(new) or needs_expansion(new)) else ()

@@ -13,12 +13,12 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.api.usage import Amount, Measure, Measured
+from orchestrator.api.usage import Measurement, ResourceAmount, UsageProvider
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.quantity import NANO, Quantity
-from orchestrator.apimachinery.selectors import Selector, parse_labels
+from orchestrator.apimachinery.selectors import Selector, parse_label_selector
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.cache import Index
 from orchestrator.client.kinds import HORIZONTALPODAUTOSCALERS, PODS, Kind
@@ -26,41 +26,48 @@ from orchestrator.client.requests import update, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.controllers.machinery.keys import Watched
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, refusals, requeue_after, retry
+from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.workloads.autoscaler_metrics import (
     TOLERANCE,
     MetricError,
-    Proposal,
+    ReplicaProposal,
     Tolerances,
-    is_settled,
-    propose,
+    is_past_initialization,
+    propose_for_resource_metric,
 )
-from orchestrator.controllers.workloads.autoscaler_pace import TOO_FEW, TOO_MANY, History, Moment, limited, stabilized
+from orchestrator.controllers.workloads.autoscaler_pace import (
+    TOO_FEW,
+    TOO_MANY,
+    ScalingHistory,
+    TimedReplicas,
+    apply_scaling_limits,
+    stabilize_recommendation,
+)
 from orchestrator.controllers.workloads.autoscaler_sources import (
-    SOURCES,
-    Readings,
+    SOURCE_FIELDS,
+    MetricReadings,
     ReadMetrics,
-    read,
-    scales_from_zero,
+    can_scale_from_zero,
+    read_aggregated_metrics,
 )
-from orchestrator.controllers.workloads.autoscaler_sources import propose as propose_read
+from orchestrator.controllers.workloads.autoscaler_sources import propose_for_aggregated_metric as propose_read
 from orchestrator.controllers.workloads.autoscaler_target import (
-    FOLLOWED,
+    CACHED_TARGET_KINDS,
     PodsByLabel,
-    Target,
-    kind_of_target,
-    target_of,
-    target_of_view,
+    ScaleTarget,
+    parse_scale,
+    read_workload_scale,
+    resolve_target_kind,
 )
 
 PERIOD_SECONDS = 15.0
 """Interval between evaluations. They run at multiples of it on the clock, so that all autoscalers run together."""
-SHARED_SECONDS = 1.0
+MEASUREMENT_CACHE_SECONDS = 1.0
 """Autoscalers that run within this time share one measurement."""
-NO_READINGS: Readings = {}
+NO_READINGS: MetricReadings = {}
 BY_TARGET = "scale-target"
-STEADY_ROUND = ""
-"""A special queue key that triggers the comparison of the inputs of all ``Steady`` autoscalers."""
+STEADY_CHECK_KEY = ""
+"""A special queue key that triggers the comparison of the inputs of all ``SteadyInputs`` autoscalers."""
 
 READY = "ReadyForNewScale"
 ABLE, ACTIVE, LIMITED = "AbleToScale", "ScalingActive", "ScalingLimited"
@@ -68,7 +75,7 @@ SCALED_TO_ZERO = "ScaledToZero"
 """True if this controller has scaled the target to zero, and so may scale it up again."""
 
 
-class Recommendation(msgspec.Struct, frozen=True):
+class ReplicaRecommendation(msgspec.Struct, frozen=True):
     """What the metrics ask for. ``replicas`` None: no metric could be read, or too few to scale safely."""
 
     replicas: int | None
@@ -79,8 +86,8 @@ class Recommendation(msgspec.Struct, frozen=True):
     """Status, reason and message of the ScalingActive condition."""
 
 
-class Plan(msgspec.Struct, frozen=True):
-    """``replicas`` None: leave the scale as it is."""
+class AutoscalerPlan(msgspec.Struct, frozen=True):
+    """The result of one evaluation of an autoscaler. If ``replicas`` is None, the scale stays as it is."""
 
     replicas: int | None
     recommended: int | None
@@ -89,7 +96,7 @@ class Plan(msgspec.Struct, frozen=True):
     metrics: Sequence[Object]
     conditions: Sequence[tuple[str, bool, str, str]]
 
-    def stays(self, current: int) -> bool:
+    def is_stable_at(self, current: int) -> bool:
         """Whether unchanged metrics keep the scale at ``current``, whatever the autoscaler's history.
 
         They do if ``current`` is the recommendation, or the minimum or maximum that limits the recommendation.
@@ -99,89 +106,91 @@ class Plan(msgspec.Struct, frozen=True):
         return self.recommended == current or self.conditions[-1][2] in (TOO_MANY, TOO_FEW)
 
 
-def plan(
+def plan_scale(
     spec: Object,
-    target: Target,
+    target: ScaleTarget,
     pods: Sequence[View],
-    measured: Mapping[str, Measured],
-    history: History,
+    measured: Mapping[str, Measurement],
+    history: ScalingHistory,
     now: float,
-    readings: Readings = NO_READINGS,
+    readings: MetricReadings = NO_READINGS,
     *,
     idle: bool = False,
-) -> Plan:
+) -> AutoscalerPlan:
     """Pure: the new scale and the conditions that explain it. ``idle``: an autoscaler has scaled the target to zero."""
     able = (ABLE, True, READY, "recommended size matches current size")
-    low, high = spec.get("minReplicas", 1), spec["maxReplicas"]
-    if target.replicas == 0 and not (idle and (low or scales_from_zero(spec))):
+    min_replicas, max_replicas = spec.get("minReplicas", 1), spec["maxReplicas"]
+    if target.replicas == 0 and not (idle and (min_replicas or can_scale_from_zero(spec))):
         text = "scaling is disabled since the replica count of the target is zero"
-        return Plan(None, None, "", (), [able, (ACTIVE, False, "ScalingDisabled", text)])
-    if target.replicas > high:
-        return Plan(high, None, "Current number of replicas above Spec.MaxReplicas", (), [able])
-    if 0 < target.replicas < low:
-        return Plan(low, None, "Current number of replicas below Spec.MinReplicas", (), [able])
-    recommendation = recommend(spec, target, pods, measured, now, readings)
+        return AutoscalerPlan(None, None, "", (), [able, (ACTIVE, False, "ScalingDisabled", text)])
+    if target.replicas > max_replicas:
+        return AutoscalerPlan(max_replicas, None, "Current number of replicas above Spec.MaxReplicas", (), [able])
+    if 0 < target.replicas < min_replicas:
+        return AutoscalerPlan(min_replicas, None, "Current number of replicas below Spec.MinReplicas", (), [able])
+    recommendation = recommend_replicas(spec, target, pods, measured, now, readings)
     active = (ACTIVE, *recommendation.active)
     if recommendation.replicas is None:
-        return Plan(None, None, "", recommendation.metrics, [able, active])
-    stable = stabilized(spec, target.replicas, recommendation.replicas, history.recommendations, now)
+        return AutoscalerPlan(None, None, "", recommendation.metrics, [able, active])
+    stable = stabilize_recommendation(spec, target.replicas, recommendation.replicas, history.recommendations, now)
     if stable.reason:
         able = (ABLE, True, stable.reason, stable.message)
-    verdict = limited(spec, target.replicas, stable.replicas, history.changes, now)
+    verdict = apply_scaling_limits(spec, target.replicas, stable.replicas, history.changes, now)
     within = (LIMITED, False, "DesiredWithinRange", "the desired count is within the acceptable range")
     bound = (LIMITED, True, verdict.reason, verdict.message) if verdict.reason else within
-    replicas = max(verdict.replicas, low) if target.replicas == 0 else verdict.replicas
-    return Plan(replicas, recommendation.replicas, recommendation.why, recommendation.metrics, [able, active, bound])
+    replicas = max(verdict.replicas, min_replicas) if target.replicas == 0 else verdict.replicas
+    return AutoscalerPlan(
+        replicas, recommendation.replicas, recommendation.why, recommendation.metrics, [able, active, bound]
+    )
 
 
-def recommend(
+def recommend_replicas(
     spec: Object,
-    target: Target,
+    target: ScaleTarget,
     pods: Sequence[View],
-    measured: Mapping[str, Measured],
+    measured: Mapping[str, Measurement],
     now: float,
-    readings: Readings = NO_READINGS,
-) -> Recommendation:
+    readings: MetricReadings = NO_READINGS,
+) -> ReplicaRecommendation:
     """The greatest proposal. If some metric cannot be read, the others may only scale up."""
     current = target.replicas
-    best: Proposal | None = None
+    best: ReplicaProposal | None = None
     failure: MetricError | None = None
     entries: list[Object] = []
     for position, metric in enumerate(spec.get("metrics") or ()):
         try:
-            if metric["type"] in SOURCES:
-                found = propose_read(metric, target, pods, readings.get(position), _tolerances(spec), now)
+            if metric["type"] in SOURCE_FIELDS:
+                proposal = propose_read(metric, target, pods, readings.get(position), _read_tolerances(spec), now)
             else:
-                found = propose(metric, current, pods, measured, _tolerances(spec), now)
-        except MetricError as problem:
-            failure = failure or problem
+                proposal = propose_for_resource_metric(metric, current, pods, measured, _read_tolerances(spec), now)
+        except MetricError as error:
+            failure = failure or error
             continue
-        entries.append(found.status)
-        if best is None or found.replicas > best.replicas:
-            best = found
+        entries.append(proposal.status)
+        if best is None or proposal.replicas > best.replicas:
+            best = proposal
     if failure is not None and (best is None or best.replicas < current):
         text = f"the HPA was unable to compute the replica count: {failure}"
-        return Recommendation(None, "", entries, (False, failure.reason, text))
+        return ReplicaRecommendation(None, "", entries, (False, failure.reason, text))
     if best is None:
-        return Recommendation(
+        return ReplicaRecommendation(
             None, "", (), (False, "InvalidMetricSourceType", "expected metrics in the spec, found none")
         )
     text = f"the HPA was able to successfully calculate a replica count from {best.name}"
-    why = f"{best.name} above target" if best.replicas > current else "All metrics below target"
-    return Recommendation(best.replicas, why, entries, (True, "ValidMetricFound", text))
+    reason = f"{best.name} above target" if best.replicas > current else "All metrics below target"
+    return ReplicaRecommendation(best.replicas, reason, entries, (True, "ValidMetricFound", text))
 
 
-def _tolerances(spec: Object) -> Tolerances:
+def _read_tolerances(spec: Object) -> Tolerances:
     behavior = spec.get("behavior") or {}
     up, down = ((behavior.get(name) or {}).get("tolerance") for name in ("scaleUp", "scaleDown"))
-    return Tolerances(_share(up), _share(down))
+    return Tolerances(_parse_tolerance(up), _parse_tolerance(down))
 
 
-def _share(text: Any) -> float:
+def _parse_tolerance(text: Any) -> float:
     return TOLERANCE if text is None else Quantity.parse(text).nanos / NANO
 
 
-class Steady(msgspec.Struct, frozen=True, eq=False):
+class SteadyInputs(msgspec.Struct, frozen=True, eq=False):
     """The inputs of an evaluation that changed neither the scale nor the status.
 
     A later evaluation with the same inputs changes nothing either, whatever the history and the time.
@@ -193,7 +202,7 @@ class Steady(msgspec.Struct, frozen=True, eq=False):
     selector: Selector
     recommended: int
     pods: Sequence[View]
-    amounts: Sequence[Mapping[str, Amount] | None]
+    amounts: Sequence[Mapping[str, ResourceAmount] | None]
 
 
 class Autoscalers(Controller, kind=HORIZONTALPODAUTOSCALERS):
@@ -203,228 +212,243 @@ class Autoscalers(Controller, kind=HORIZONTALPODAUTOSCALERS):
     if there are none.
     """
 
-    def __init__(self, *args: Any, measure: Measure, read_metrics: ReadMetrics | None = None, **options: Any) -> None:
+    def __init__(
+        self, *args: Any, measure: UsageProvider, read_metrics: ReadMetrics | None = None, **options: Any
+    ) -> None:
         super().__init__(*args, **options)
         self._measure = measure
         self._read_metrics = read_metrics
-        self._measuring = asyncio.Lock()
-        self._measured: Mapping[str, Measured] = {}
+        self._measure_lock = asyncio.Lock()
+        self._measured: Mapping[str, Measurement] = {}
         self._measured_at = -math.inf
         self._pods: PodsByLabel | None = None
-        self._unchanged: dict[str, tuple[View, Target, Plan]] = {}
+        self._unchanged: dict[str, tuple[View, ScaleTarget, AutoscalerPlan]] = {}
         # By uid: the last inputs and plan that led to no write. With the same ones there is nothing to do.
-        self._steady: dict[str, Steady] = {}
+        self._steady: dict[str, SteadyInputs] = {}
         """By uid."""
-        self._compared: list[tuple[int, int]] = []
+        self._compared_cache_states: list[tuple[int, int]] = []
         """Revision and size of each cache when the steady autoscalers were last compared with them."""
-        self._histories: dict[str, History] = {}
+        self._histories: dict[str, ScalingHistory] = {}
         """The history of each autoscaler, by uid. After a restart the current scale replaces the lost
         recommendations."""
 
     def watches(self) -> list[Watched]:
-        return [Watched(self.kind, _changed)]
+        return [Watched(self.kind, _keys_if_spec_changed)]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
-        return {PODS: {}, self.kind: {BY_TARGET: _by_target}} | {kind: {} for kind in FOLLOWED}
+        return {PODS: {}, self.kind: {BY_TARGET: _index_by_target}} | {kind: {} for kind in CACHED_TARGET_KINDS}
 
     async def reconcile(self, key: str) -> Outcome:
-        if key == STEADY_ROUND:
+        if key == STEADY_CHECK_KEY:
             return await self._check_steady()
         view = self.cache(self.kind).get_key(key)
         if view is None or view.deleting:
-            held = {one.uid for one in self.cache(self.kind).list()}
-            self._histories = {uid: history for uid, history in self._histories.items() if uid in held}
-            self._unchanged = {uid: last for uid, last in self._unchanged.items() if uid in held}
-            self._steady = {uid: last for uid, last in self._steady.items() if uid in held}
+            live_uids = {autoscaler.uid for autoscaler in self.cache(self.kind).list()}
+            self._histories = {uid: history for uid, history in self._histories.items() if uid in live_uids}
+            self._unchanged = {uid: last for uid, last in self._unchanged.items() if uid in live_uids}
+            self._steady = {uid: last for uid, last in self._steady.items() if uid in live_uids}
             return DONE
         self._steady.pop(view.uid, None)
-        outcome = await self._write_status(key, view, await self._scale(view))
+        outcome = await self._write_status(key, view, await self._evaluate_and_scale(view))
         if view.uid in self._steady:
-            self.queue.add_after(STEADY_ROUND, until_next_period(self.now()))
+            self.queue.add_after(STEADY_CHECK_KEY, seconds_until_next_period(self.now()))
             return DONE
-        return outcome if outcome.retry else requeue_after(until_next_period(self.now()))
+        return outcome if outcome.retry else requeue_after(seconds_until_next_period(self.now()))
 
-    async def _scale(self, view: View) -> Object:
+    async def _evaluate_and_scale(self, view: View) -> Object:
         """Scale the target if necessary. Returns the new status."""
         now = self.now()
         reference = view.spec["scaleTargetRef"]
-        kind = kind_of_target(reference)
+        kind = resolve_target_kind(reference)
         try:
-            target = await self._target(kind, reference["name"], view.namespace)
-        except StatusError as refusal:
-            text = f"the HPA controller was unable to get the target's current scale: {refusal}"
-            self.event(self.kind, view, "FailedGetScale", str(refusal), warning=True)
-            return self._status(view, None, None, [(ABLE, False, "FailedGetScale", text)], (), now)
-        history = self._histories.setdefault(view.uid, History([Moment(now, target.replicas)]))
-        history.forget(now)
+            target = await self._read_target_scale(kind, reference["name"], view.namespace)
+        except StatusError as error:
+            text = f"the HPA controller was unable to get the target's current scale: {error}"
+            self.event(self.kind, view, "FailedGetScale", str(error), warning=True)
+            return self._build_status(view, None, None, [(ABLE, False, "FailedGetScale", text)], (), now)
+        history = self._histories.setdefault(view.uid, ScalingHistory([TimedReplicas(now, target.replicas)]))
+        history.drop_expired(now)
         if not target.selector:
-            lacking = (ACTIVE, False, "InvalidSelector", "the HPA target's scale is missing a selector")
-            return self._status(view, target, None, [lacking], (), now)
-        rivals = self.cache(self.kind).by_index(BY_TARGET, *_by_target(view))
+            no_selector_condition = (ACTIVE, False, "InvalidSelector", "the HPA target's scale is missing a selector")
+            return self._build_status(view, target, None, [no_selector_condition], (), now)
+        rivals = self.cache(self.kind).by_index(BY_TARGET, *_index_by_target(view))
         if len(rivals) > 1:
-            names = " ".join(sorted(one.key for one in rivals))
+            names = " ".join(sorted(rival.key for rival in rivals))
             text = f"pods by selector {target.selector} are controlled by more than one HPA (e.g. [{names}])"
             self.event(self.kind, view, "AmbiguousSelector", text, warning=True)
-            return self._status(view, target, None, [(ACTIVE, False, "AmbiguousSelector", text)], (), now)
-        measured = await self._measurements()
-        pods = self._pods_of(parse_labels(target.selector), view.namespace)
-        readings = await read(view.spec, view.namespace, target.selector, self._read_metrics)
+            return self._build_status(view, target, None, [(ACTIVE, False, "AmbiguousSelector", text)], (), now)
+        measured = await self._get_pod_usage()
+        pods = self._select_pods(parse_label_selector(target.selector), view.namespace)
+        readings = await read_aggregated_metrics(view.spec, view.namespace, target.selector, self._read_metrics)
         idle = conditions.is_true(view.status.get("conditions") or (), SCALED_TO_ZERO)
-        planned = plan(view.spec, target, pods, measured, history, now, readings, idle=idle)
+        planned = plan_scale(view.spec, target, pods, measured, history, now, readings, idle=idle)
         if planned.recommended is not None:
-            history.record(now, planned.recommended)
+            history.record_recommendation(now, planned.recommended)
         status = view.status
         if self._unchanged.get(view.uid) != (view, target, planned):
-            status = await self._execute(view, kind, target, planned, history)
-            if status != view.status or not all(held for type, held, _, _ in planned.conditions if type == ACTIVE):
+            status = await self._execute_plan(view, kind, target, planned, history)
+            if status != view.status or not all(
+                is_true for condition_type, is_true, _, _ in planned.conditions if condition_type == ACTIVE
+            ):
                 return status
             self._unchanged[view.uid] = view, target, planned
-        if planned.recommended is not None and planned.stays(target.replicas) and not readings:
+        if planned.recommended is not None and planned.is_stable_at(target.replicas) and not readings:
             self._remember_steady(view, kind, target, planned.recommended, pods, measured)
         return status
 
     async def _check_steady(self) -> Outcome:
         """Reconcile the steady autoscalers whose inputs changed since their last evaluation."""
-        measured = await self._measurements()
-        before, self._compared = self._compared, [(cache.revision, len(cache)) for cache in self.caches.values()]
-        same = before == self._compared
-        for uid, held in list(self._steady.items()):
-            if (same or self._has_same_objects(held)) and _amounts(held.pods, measured) == held.amounts:
-                self._histories[uid].record(self.now(), held.recommended)
+        measured = await self._get_pod_usage()
+        before, self._compared_cache_states = (
+            self._compared_cache_states,
+            [(cache.revision, len(cache)) for cache in self.caches.values()],
+        )
+        same = before == self._compared_cache_states
+        for uid, inputs in list(self._steady.items()):
+            if (same or self._has_same_objects(inputs)) and _list_pod_amounts(inputs.pods, measured) == inputs.amounts:
+                self._histories[uid].record_recommendation(self.now(), inputs.recommended)
             else:
                 del self._steady[uid]
-                self.queue.add(held.autoscaler.key)
-        return requeue_after(until_next_period(self.now())) if self._steady else DONE
+                self.queue.add(inputs.autoscaler.key)
+        return requeue_after(seconds_until_next_period(self.now())) if self._steady else DONE
 
-    def _has_same_objects(self, held: Steady) -> bool:
-        view, workload = held.autoscaler, held.workload
+    def _has_same_objects(self, inputs: SteadyInputs) -> bool:
+        view, workload = inputs.autoscaler, inputs.workload
         if self.cache(self.kind).get_key(view.key) is not view:
             return False
-        same = self.cache(held.kind).get_key(workload.key) is workload
-        return same and self._pods_of(held.selector, view.namespace) == held.pods
+        same = self.cache(inputs.kind).get_key(workload.key) is workload
+        return same and self._select_pods(inputs.selector, view.namespace) == inputs.pods
 
     def _remember_steady(
         self,
         view: View,
         kind: Kind,
-        target: Target,
+        target: ScaleTarget,
         recommended: int,
         pods: Sequence[View],
-        measured: Mapping[str, Measured],
+        measured: Mapping[str, Measurement],
     ) -> None:
         workload = (
-            self.cache(kind).get(view.namespace, view.spec["scaleTargetRef"]["name"]) if kind in FOLLOWED else None
+            self.cache(kind).get(view.namespace, view.spec["scaleTargetRef"]["name"])
+            if kind in CACHED_TARGET_KINDS
+            else None
         )
-        if workload is not None and all(is_settled(pod, self.now()) for pod in pods):
-            selector, amounts = parse_labels(target.selector), _amounts(pods, measured)
-            self._steady[view.uid] = Steady(view, kind, workload, selector, recommended, pods, amounts)
-            self._compared.clear()  # the caches may have changed since these objects were read
+        if workload is not None and all(is_past_initialization(pod, self.now()) for pod in pods):
+            selector, amounts = parse_label_selector(target.selector), _list_pod_amounts(pods, measured)
+            self._steady[view.uid] = SteadyInputs(view, kind, workload, selector, recommended, pods, amounts)
+            self._compared_cache_states.clear()  # the caches may have changed since these objects were read
 
-    async def _execute(self, view: View, kind: Kind, target: Target, planned: Plan, history: History) -> Object:
+    async def _execute_plan(
+        self, view: View, kind: Kind, target: ScaleTarget, planned: AutoscalerPlan, history: ScalingHistory
+    ) -> Object:
         """Write the scale if it changes, record Events about problems, and return the new status."""
-        now, said = self.now(), list(planned.conditions)
-        for type, held, reason, message in said:
-            if type == ACTIVE and not held and reason != "ScalingDisabled":
+        now, new_conditions = self.now(), list(planned.conditions)
+        for condition_type, is_true, reason, message in new_conditions:
+            if condition_type == ACTIVE and not is_true and reason != "ScalingDisabled":
                 self.event(self.kind, view, reason, message, warning=True)
         replicas = target.replicas if planned.replicas is None else planned.replicas
         if replicas != target.replicas:
-            said[0] = await self._rescale(view, kind, target, replicas, planned.why)
-            if said[0][1]:
-                history.changes.append(Moment(now, replicas - target.replicas))
-                said.append(_zero(replicas))
+            new_conditions[0] = await self._write_scale(view, kind, target, replicas, planned.why)
+            if new_conditions[0][1]:
+                history.changes.append(TimedReplicas(now, replicas - target.replicas))
+                new_conditions.append(_build_scaled_to_zero_condition(replicas))
             else:
                 replicas = target.replicas
-        changed = now if replicas != target.replicas else None
-        return self._status(view, target, replicas, said, planned.metrics, now, changed)
+        scaled_at = now if replicas != target.replicas else None
+        return self._build_status(view, target, replicas, new_conditions, planned.metrics, now, scaled_at)
 
-    async def _target(self, kind: Kind, name: str, namespace: str) -> Target:
+    async def _read_target_scale(self, kind: Kind, name: str, namespace: str) -> ScaleTarget:
         """The target's scale, from the cache or else from the API server, whose error is reported for a missing
         target."""
-        held = self.cache(kind).get(namespace, name) if kind in FOLLOWED else None
-        if held is not None:
-            return held.facts(target_of_view)
-        return target_of(await self.client.get(kind, name, namespace, subresource="scale"))
+        workload = self.cache(kind).get(namespace, name) if kind in CACHED_TARGET_KINDS else None
+        if workload is not None:
+            return workload.facts(read_workload_scale)
+        return parse_scale(await self.client.get(kind, name, namespace, subresource="scale"))
 
-    async def _measurements(self) -> Mapping[str, Measured]:
-        if self._measured_recently():
+    async def _get_pod_usage(self) -> Mapping[str, Measurement]:
+        if self._has_recent_measurement():
             return self._measured
-        async with self._measuring:
-            if not self._measured_recently():
+        async with self._measure_lock:
+            if not self._has_recent_measurement():
                 self._measured = (await self._measure()).pods
                 self._measured_at = self.context.clock.monotonic()
             return self._measured
 
-    def _measured_recently(self) -> bool:
-        return self.context.clock.monotonic() - self._measured_at < SHARED_SECONDS
+    def _has_recent_measurement(self) -> bool:
+        return self.context.clock.monotonic() - self._measured_at < MEASUREMENT_CACHE_SECONDS
 
-    def _pods_of(self, selector: Selector, namespace: str) -> Sequence[View]:
+    def _select_pods(self, selector: Selector, namespace: str) -> Sequence[View]:
         if self._pods is None:
             self._pods = PodsByLabel(self.cache(PODS))
         return self._pods.select(selector, namespace)
 
-    async def _rescale(
-        self, view: View, kind: Kind, target: Target, replicas: int, why: str
+    async def _write_scale(
+        self, view: View, kind: Kind, target: ScaleTarget, replicas: int, reason: str
     ) -> tuple[str, bool, str, str]:
         name = view.spec["scaleTargetRef"]["name"]
         metadata = {"name": name, "namespace": view.namespace, "resourceVersion": target.revision}
         body = {"apiVersion": "autoscaling/v1", "kind": "Scale", "metadata": metadata, "spec": {"replicas": replicas}}
-        refused = refusals(await self.write(view.key, kind, [update(kind, body, subresource="scale")]))
-        if refused:
-            refusal = refused[0][2]
-            text = f"New size: {replicas}; reason: {why}; error: {refusal}"
+        failures = list_failed_writes(await self.write(view.key, kind, [update(kind, body, subresource="scale")]))
+        if failures:
+            error = failures[0][2]
+            text = f"New size: {replicas}; reason: {reason}; error: {error}"
             self.event(self.kind, view, "FailedRescale", text, warning=True)
-            text = f"the HPA controller was unable to update the target scale: {refusal}"
+            text = f"the HPA controller was unable to update the target scale: {error}"
             return (ABLE, False, "FailedUpdateScale", text)
-        self.event(self.kind, view, "SuccessfulRescale", f"New size: {replicas}; reason: {why}")
+        self.event(self.kind, view, "SuccessfulRescale", f"New size: {replicas}; reason: {reason}")
         text = f"the HPA controller was able to update the target scale to {replicas}"
         return (ABLE, True, "SucceededRescale", text)
 
-    def _status(
+    def _build_status(
         self,
         view: View,
-        target: Target | None,
+        target: ScaleTarget | None,
         replicas: int | None,
-        said: Iterable[tuple[str, bool, str, str]],
+        new_conditions: Iterable[tuple[str, bool, str, str]],
         metrics: Sequence[Object],
         now: float,
-        changed: float | None = None,
+        scaled_at: float | None = None,
     ) -> Object:
         before = view.status
-        held: Sequence[Object] = before.get("conditions") or ()
-        for type, value, reason, message in said:
-            held = conditions.put(held, conditions.make(type, value, reason, message, now))
-        status: Object = {"observedGeneration": view.generation, "conditions": list(held)}
+        merged_conditions: Sequence[Object] = before.get("conditions") or ()
+        for condition_type, value, reason, message in new_conditions:
+            merged_conditions = conditions.put(
+                merged_conditions, conditions.make(condition_type, value, reason, message, now)
+            )
+        status: Object = {"observedGeneration": view.generation, "conditions": list(merged_conditions)}
         if running := target.running if target is not None else before.get("currentReplicas"):
             # Omit a zero: the server drops it, so the stored status would always differ.
             status["currentReplicas"] = running
         status["desiredReplicas"] = before.get("desiredReplicas", 0) if replicas is None else replicas
         if metrics:
             status["currentMetrics"] = list(metrics)
-        moment = rfc3339(changed) if changed is not None else before.get("lastScaleTime")
-        if moment:
-            status["lastScaleTime"] = moment
+        last_scale_time = rfc3339(scaled_at) if scaled_at is not None else before.get("lastScaleTime")
+        if last_scale_time:
+            status["lastScaleTime"] = last_scale_time
         return status
 
     async def _write_status(self, key: str, view: View, status: Object) -> Outcome:
         if status == view.status:
             return DONE
-        refused = refusals(await self.write(key, self.kind, [update_status(self.kind, view, status)]))
-        return retry(refused[0][2]) if refused and refused[0][1] not in ("NotFound", "Conflict") else DONE
+        failures = list_failed_writes(await self.write(key, self.kind, [update_status(self.kind, view, status)]))
+        return retry(failures[0][2]) if failures and failures[0][1] not in ("NotFound", "Conflict") else DONE
 
 
-def _amounts(pods: Sequence[View], measured: Mapping[str, Measured]) -> list[Mapping[str, Amount] | None]:
+def _list_pod_amounts(
+    pods: Sequence[View], measured: Mapping[str, Measurement]
+) -> list[Mapping[str, ResourceAmount] | None]:
     """The usage of each pod; None for those that were not measured."""
-    return [None if (found := measured.get(pod.key)) is None else found.amounts for pod in pods]
+    return [None if (measurement := measured.get(pod.key)) is None else measurement.amounts for pod in pods]
 
 
-def _zero(replicas: int) -> tuple[str, bool, str, str]:
+def _build_scaled_to_zero_condition(replicas: int) -> tuple[str, bool, str, str]:
     """The ScaledToZero condition, which shows whether the autoscaler, and not a user, scaled the target to zero."""
     if replicas:
         return (SCALED_TO_ZERO, False, "NotScaledToZero", "the HPA controller did not scale the workload to zero")
     return (SCALED_TO_ZERO, True, "ScaledToZero", "the HPA controller scaled the workload to zero")
 
 
-def until_next_period(now: float) -> float:
+def seconds_until_next_period(now: float) -> float:
     """Seconds until the next multiple of ``PERIOD_SECONDS``.
 
     A multiple less than 1 s away is skipped: it belongs to the current run, whose timer fired early.
@@ -433,12 +457,12 @@ def until_next_period(now: float) -> float:
     return wait if wait >= 1.0 else wait + PERIOD_SECONDS
 
 
-def _by_target(view: View) -> tuple[str]:
+def _index_by_target(view: View) -> tuple[str]:
     reference = view.spec["scaleTargetRef"]
     return (f"{view.namespace}/{reference['kind']}/{reference['name']}",)
 
 
-def _changed(old: View | None, new: View | None) -> Iterable[str]:
+def _keys_if_spec_changed(old: View | None, new: View | None) -> Iterable[str]:
     """The object's key if its spec changed. Its status is written by this controller and needs no reconcile."""
     view = new or old
     if view is None or (old is not None and new is not None and old.generation == new.generation):

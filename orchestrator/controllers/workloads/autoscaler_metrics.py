@@ -11,12 +11,12 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 
 import msgspec
 
-from orchestrator.api.usage import Amount, Measured
+from orchestrator.api.usage import Measurement, ResourceAmount
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.quantity import NANO, Form, Quantity
+from orchestrator.apimachinery.quantity import NANO, Quantity, QuantityFormat
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import FAILED, PENDING, condition, pod
+from orchestrator.controllers.machinery.pods import FAILED, PENDING, find_pod_condition, get_pod_info
 
 CPU, MEMORY = "cpu", "memory"
 TOLERANCE = 0.1
@@ -39,12 +39,12 @@ class Tolerances(msgspec.Struct, frozen=True):
     up: float = TOLERANCE
     down: float = TOLERANCE
 
-    def holds(self, ratio: float) -> bool:
+    def is_within(self, ratio: float) -> bool:
         """Whether the ratio is so close to 1 that the scale stays."""
         return 1.0 - self.down <= ratio <= 1.0 + self.up
 
 
-class Proposal(msgspec.Struct, frozen=True):
+class ReplicaProposal(msgspec.Struct, frozen=True):
     replicas: int
     status: Object
     """The metric's entry in ``status.currentMetrics``."""
@@ -52,7 +52,7 @@ class Proposal(msgspec.Struct, frozen=True):
     """The metric as conditions and Events name it."""
 
 
-class Groups(msgspec.Struct, frozen=True):
+class PodGroups(msgspec.Struct, frozen=True):
     """Pods by the quality of their metrics. ``usage`` has the usable amounts by pod key, ``ready`` is its size."""
 
     ready: int
@@ -61,7 +61,7 @@ class Groups(msgspec.Struct, frozen=True):
     usage: Mapping[str, int]
 
 
-class _Query(msgspec.Struct, frozen=True):
+class _ResourceMetric(msgspec.Struct, frozen=True):
     """The fields of a Resource or ContainerResource metric."""
 
     kind: str
@@ -71,97 +71,106 @@ class _Query(msgspec.Struct, frozen=True):
     target: Object
 
 
-def propose(
+def propose_for_resource_metric(
     metric: Object,
     current: int,
     pods: Sequence[View],
-    measured: Mapping[str, Measured],
+    measured: Mapping[str, Measurement],
     tolerances: Tolerances,
     now: float,
-) -> Proposal:
+) -> ReplicaProposal:
     """The proposal of one metric of the spec. Raises ``MetricError``."""
-    query = _query_of(metric)
-    figures = {view.key: measured[view.key] for view in pods if view.key in measured}
-    usage = {key: amount for key, held in figures.items() if (amount := _amount(held, query)) is not None}
+    query = _parse_resource_metric(metric)
+    measurements = {view.key: measured[view.key] for view in pods if view.key in measured}
+    usage = {
+        key: amount
+        for key, measurement in measurements.items()
+        if (amount := _sum_measured_usage(measurement, query)) is not None
+    }
     if not usage:
-        raise _failed(query, "no metrics returned from resource metrics API")
-    groups = group(pods, usage, figures, query.resource, now)
+        raise _build_metric_error(query, "no metrics returned from resource metrics API")
+    groups = group_pods(pods, usage, measurements, query.resource, now)
     if not groups.usage:
-        raise _failed(query, "did not receive metrics for targeted pods (pods might be unready)")
+        raise _build_metric_error(query, "did not receive metrics for targeted pods (pods might be unready)")
     utilization = query.target.get("averageUtilization")
     if utilization is not None:
-        return _by_utilization(query, utilization, current, pods, groups, tolerances)
+        return _propose_by_utilization(query, utilization, current, pods, groups, tolerances)
     value = query.target.get("averageValue")
     if value is None:
-        raise _failed(query, "expected averageUtilization or averageValue, found neither")
-    wanted = Quantity.parse(value).nanos
-    ratio = ratio_to(wanted)
-    replicas = count(current, groups, ratio, lambda view: wanted, tolerances)
-    return Proposal(replicas, _status(query, groups.usage, None), _name(query, utilization=False))
+        raise _build_metric_error(query, "expected averageUtilization or averageValue, found neither")
+    target_average = Quantity.parse(value).nanos
+    ratio = make_average_ratio(target_average)
+    replicas = compute_replica_count(current, groups, ratio, lambda view: target_average, tolerances)
+    return ReplicaProposal(
+        replicas, _build_metric_status(query, groups.usage, None), _describe_metric(query, utilization=False)
+    )
 
 
-def _by_utilization(
-    query: _Query, target: int, current: int, pods: Sequence[View], groups: Groups, tolerances: Tolerances
-) -> Proposal:
-    requests = {view.key: _requested(view, query) for view in pods}
-    share = max(100, target)
+def _propose_by_utilization(
+    query: _ResourceMetric, target: int, current: int, pods: Sequence[View], groups: PodGroups, tolerances: Tolerances
+) -> ReplicaProposal:
+    requests = {view.key: _sum_requests(view, query) for view in pods}
+    assumed_percent = max(100, target)
 
-    def ratio(usage: Mapping[str, int]) -> float:
-        return _utilization(usage, requests) / target
+    def compute_ratio(usage: Mapping[str, int]) -> float:
+        return _compute_utilization(usage, requests) / target
 
-    replicas = count(current, groups, ratio, lambda view: requests[view.key] * share // 100, tolerances)
-    status = _status(query, groups.usage, _utilization(groups.usage, requests))
-    return Proposal(replicas, status, _name(query, utilization=True))
+    replicas = compute_replica_count(
+        current, groups, compute_ratio, lambda view: requests[view.key] * assumed_percent // 100, tolerances
+    )
+    status = _build_metric_status(query, groups.usage, _compute_utilization(groups.usage, requests))
+    return ReplicaProposal(replicas, status, _describe_metric(query, utilization=True))
 
 
-def count(
+def compute_replica_count(
     current: int,
-    groups: Groups,
+    groups: PodGroups,
     ratio_of: Callable[[Mapping[str, int]], float],
-    full: Callable[[View], int],
+    assumed_usage: Callable[[View], int],
     tolerances: Tolerances,
 ) -> int:
-    """The replica count for a ratio. ``full`` is the usage assumed for a pod without metrics when scaling down."""
+    """The replica count for a ratio. ``assumed_usage`` is the usage assumed for a pod without metrics when scaling
+    down."""
     ratio = ratio_of(groups.usage)
     rising_unready = bool(groups.unready) and ratio > 1.0
     if not rising_unready and not groups.missing:
-        return current if tolerances.holds(ratio) else math.ceil(ratio * groups.ready)
+        return current if tolerances.is_within(ratio) else math.ceil(ratio * groups.ready)
     assumed = dict(groups.usage)
     if ratio != 1.0:
-        assumed.update({view.key: full(view) if ratio < 1.0 else 0 for view in groups.missing})
+        assumed.update({view.key: assumed_usage(view) if ratio < 1.0 else 0 for view in groups.missing})
     if rising_unready:
         assumed.update({view.key: 0 for view in groups.unready})
     adjusted_ratio = ratio_of(assumed)
-    if tolerances.holds(adjusted_ratio) or (ratio < 1.0 < adjusted_ratio) or (adjusted_ratio < 1.0 < ratio):
+    if tolerances.is_within(adjusted_ratio) or (ratio < 1.0 < adjusted_ratio) or (adjusted_ratio < 1.0 < ratio):
         return current
     replicas = math.ceil(adjusted_ratio * len(assumed))
     opposite = (adjusted_ratio < 1.0 and replicas > current) or (adjusted_ratio > 1.0 and replicas < current)
     return current if opposite else replicas
 
 
-def group(
-    pods: Iterable[View], usage: Mapping[str, int], figures: Mapping[str, Measured], resource: str, now: float
-) -> Groups:
+def group_pods(
+    pods: Iterable[View], usage: Mapping[str, int], measurements: Mapping[str, Measurement], resource: str, now: float
+) -> PodGroups:
     """Group pods by their metrics; failed ones and those being deleted are ignored."""
     unready: list[View] = []
     missing: list[View] = []
     counted: dict[str, int] = {}
     for view in pods:
-        held = pod(view)
-        if view.deleting or held.phase == FAILED:
+        pod_info = get_pod_info(view)
+        if view.deleting or pod_info.phase == FAILED:
             continue
-        if held.phase == PENDING:
+        if pod_info.phase == PENDING:
             unready.append(view)
         elif view.key not in usage:
             missing.append(view)
-        elif resource == CPU and _starting(view, figures[view.key], now):
+        elif resource == CPU and _is_startup_usage(view, measurements[view.key], now):
             unready.append(view)
         else:
             counted[view.key] = usage[view.key]
-    return Groups(len(counted), unready, missing, counted)
+    return PodGroups(len(counted), unready, missing, counted)
 
 
-class _Readiness(msgspec.Struct, frozen=True):
+class _PodReadiness(msgspec.Struct, frozen=True):
     """A pod's readiness, when it last ``changed``, and when the pod started (``begun``), both in Unix seconds."""
 
     ready: bool
@@ -169,102 +178,106 @@ class _Readiness(msgspec.Struct, frozen=True):
     begun: float
 
 
-def _readiness(view: View) -> _Readiness | None:
+def _read_readiness(view: View) -> _PodReadiness | None:
     """The pod's Ready condition and start time; None if the pod has not reported them yet."""
-    held, started = condition(view, "Ready"), view.status.get("startTime")
-    if held is None or not started:
+    ready_condition, started = find_pod_condition(view, "Ready"), view.status.get("startTime")
+    if ready_condition is None or not started:
         return None
-    changed = parse_time(held.lastTransitionTime) if held.lastTransitionTime else 0.0
-    return _Readiness(held.status == "True", changed, parse_time(started))
+    changed = parse_time(ready_condition.lastTransitionTime) if ready_condition.lastTransitionTime else 0.0
+    return _PodReadiness(ready_condition.status == "True", changed, parse_time(started))
 
 
-def is_settled(view: View, now: float) -> bool:
+def is_past_initialization(view: View, now: float) -> bool:
     """Whether time alone no longer changes how the pod's CPU usage counts."""
-    held = view.facts(_readiness)
-    started = held is not None and held.begun + CPU_INITIALIZATION_SECONDS <= now
-    return started or pod(view).phase == PENDING
+    readiness = view.facts(_read_readiness)
+    started = readiness is not None and readiness.begun + CPU_INITIALIZATION_SECONDS <= now
+    return started or get_pod_info(view).phase == PENDING
 
 
-def _starting(view: View, measured: Measured, now: float) -> bool:
+def _is_startup_usage(view: View, measured: Measurement, now: float) -> bool:
     """Whether the measured CPU usage may be that of the pod's start."""
-    held = view.facts(_readiness)
-    if held is None:
+    readiness = view.facts(_read_readiness)
+    if readiness is None:
         return True
-    ready, changed, begun = held.ready, held.changed, held.begun
+    ready, changed, begun = readiness.ready, readiness.changed, readiness.begun
     if begun + CPU_INITIALIZATION_SECONDS > now:
         return not ready or measured.taken_at < changed + measured.window_seconds
     return not ready and begun + READINESS_DELAY_SECONDS > changed
 
 
-def _query_of(metric: Object) -> _Query:
+def _parse_resource_metric(metric: Object) -> _ResourceMetric:
     kind = metric["type"]
     field = {"Resource": "resource", "ContainerResource": "containerResource"}.get(kind)
     if field is None:
         raise MetricError(f"FailedGet{kind}Metric", f"no metrics of type {kind} are served: expected Resource")
     source = metric[field]
-    query = _Query(kind, field, source["name"], source.get("container", ""), source["target"])
+    query = _ResourceMetric(kind, field, source["name"], source.get("container", ""), source["target"])
     if query.resource not in (CPU, MEMORY):
-        raise _failed(query, f"expected cpu or memory, found {query.resource}")
+        raise _build_metric_error(query, f"expected cpu or memory, found {query.resource}")
     return query
 
 
-def _failed(query: _Query, why: str) -> MetricError:
-    text = f"failed to get {query.resource} resource metric value: {why}"
+def _build_metric_error(query: _ResourceMetric, reason: str) -> MetricError:
+    text = f"failed to get {query.resource} resource metric value: {reason}"
     return MetricError(f"FailedGet{query.kind}Metric", text)
 
 
-def _amount(measured: Measured, query: _Query) -> int | None:
+def _sum_measured_usage(measured: Measurement, query: _ResourceMetric) -> int | None:
     amounts = measured.amounts
     if query.container:
-        return _nanos(amounts[query.container], query.resource) if query.container in amounts else None
-    return sum(_nanos(one, query.resource) for one in amounts.values())
+        return _to_nanos(amounts[query.container], query.resource) if query.container in amounts else None
+    return sum(_to_nanos(amount, query.resource) for amount in amounts.values())
 
 
-def _nanos(amount: Amount, resource: str) -> int:
+def _to_nanos(amount: ResourceAmount, resource: str) -> int:
     return amount.cpu_nanocores if resource == CPU else amount.memory_bytes * NANO
 
 
-_Requests = Mapping[str, int]
+_ResourceRequests = Mapping[str, int]
 """The resource requests of a pod or container, in nano units by resource name."""
 
 
-def _requests(view: View) -> tuple[_Requests, Mapping[str, _Requests]]:
+def _read_pod_requests(view: View) -> tuple[_ResourceRequests, Mapping[str, _ResourceRequests]]:
     """The requests of the pod as a whole, and of each container by name."""
-    return _parsed(view.spec), {one["name"]: _parsed(one) for one in view.spec["containers"]}
+    return _parse_requests(view.spec), {
+        container["name"]: _parse_requests(container) for container in view.spec["containers"]
+    }
 
 
-def _parsed(asker: Object) -> _Requests:
-    stated = (asker.get("resources") or {}).get("requests") or {}
-    return {name: Quantity.parse(stated[name]).nanos for name in (CPU, MEMORY) if name in stated}
+def _parse_requests(spec: Object) -> _ResourceRequests:
+    requests = (spec.get("resources") or {}).get("requests") or {}
+    return {name: Quantity.parse(requests[name]).nanos for name in (CPU, MEMORY) if name in requests}
 
 
-def _requested(view: View, query: _Query) -> int:
-    whole, containers = view.facts(_requests)
-    if query.resource in whole and not query.container:
-        return whole[query.resource]
+def _sum_requests(view: View, query: _ResourceMetric) -> int:
+    pod_level, containers = view.facts(_read_pod_requests)
+    if query.resource in pod_level and not query.container:
+        return pod_level[query.resource]
     total = 0
     for name, requests in containers.items():
         if query.container in ("", name):
             if query.resource not in requests:
-                raise _failed(query, f"missing request for {query.resource} in container {name} of Pod {view.name}")
+                raise _build_metric_error(
+                    query, f"missing request for {query.resource} in container {name} of Pod {view.name}"
+                )
             total += requests[query.resource]
     if not total:
-        raise _failed(query, f"expected a request for {query.resource} in Pod {view.name}, found none")
+        raise _build_metric_error(query, f"expected a request for {query.resource} in Pod {view.name}, found none")
     return total
 
 
-def _utilization(usage: Mapping[str, int], requests: Mapping[str, int]) -> int:
+def _compute_utilization(usage: Mapping[str, int], requests: Mapping[str, int]) -> int:
     return sum(usage.values()) * 100 // sum(requests[key] for key in usage)
 
 
-def ratio_to(wanted: int) -> Callable[[Mapping[str, int]], float]:
-    """The ratio of the average usage to ``wanted``."""
-    return lambda usage: sum(usage.values()) / len(usage) / wanted
+def make_average_ratio(target_average: int) -> Callable[[Mapping[str, int]], float]:
+    """The ratio of the average usage to ``target_average``."""
+    return lambda usage: sum(usage.values()) / len(usage) / target_average
 
 
-def _status(query: _Query, usage: Mapping[str, int], utilization: int | None) -> Object:
+def _build_metric_status(query: _ResourceMetric, usage: Mapping[str, int], utilization: int | None) -> Object:
     average = sum(usage.values()) // len(usage)
-    amount = Quantity.of_milli(average // 1_000_000) if query.resource == CPU else _bytes(average)
+    amount = Quantity.from_milli(average // 1_000_000) if query.resource == CPU else _nanos_to_byte_quantity(average)
     current: Object = {"averageValue": str(amount)}
     if utilization is not None:
         current["averageUtilization"] = utilization
@@ -274,11 +287,11 @@ def _status(query: _Query, usage: Mapping[str, int], utilization: int | None) ->
     return {"type": query.kind, query.field: source}
 
 
-def _bytes(nanos: int) -> Quantity:
+def _nanos_to_byte_quantity(nanos: int) -> Quantity:
     whole = nanos // NANO
-    return Quantity.of(whole, Form.BINARY if whole % 1024 == 0 else Form.DECIMAL)
+    return Quantity.from_units(whole, QuantityFormat.BINARY if whole % 1024 == 0 else QuantityFormat.DECIMAL)
 
 
-def _name(query: _Query, *, utilization: bool) -> str:
-    where = f"{query.resource} container" if query.container else query.resource
-    return f"{where} resource{' utilization (percentage of request)' if utilization else ''}"
+def _describe_metric(query: _ResourceMetric, *, utilization: bool) -> str:
+    subject = f"{query.resource} container" if query.container else query.resource
+    return f"{subject} resource{' utilization (percentage of request)' if utilization else ''}"

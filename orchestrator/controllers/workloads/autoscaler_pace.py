@@ -21,51 +21,54 @@ DOWN_RULES: Object = {"selectPolicy": "Max", "policies": [{"type": "Percent", "v
 """The defaults for an autoscaler without ``behavior``."""
 DOWN_WINDOW_SECONDS = 300
 """The default stabilization window for scaling down."""
-LONGEST_SECONDS = 3600.0
+MAX_HISTORY_SECONDS = 3600.0
 """The maximum of all windows and periods: older history is dropped."""
 
 TOO_MANY, TOO_FEW = "TooManyReplicas", "TooFewReplicas"
-STABLE_UP = "recent recommendations were lower than current one, applying the lowest recent recommendation"
-STABLE_DOWN = "recent recommendations were higher than current one, applying the highest recent recommendation"
+STABILIZED_UP_MESSAGE = "recent recommendations were lower than current one, applying the lowest recent recommendation"
+STABILIZED_DOWN_MESSAGE = (
+    "recent recommendations were higher than current one, applying the highest recent recommendation"
+)
 
 
-class Moment(msgspec.Struct, frozen=True):
+class TimedReplicas(msgspec.Struct, frozen=True):
     """A recommended replica count, or a change of it (negative when scaling down), with its time in Unix seconds."""
 
     at: float
     replicas: int
 
 
-class History(msgspec.Struct):
+class ScalingHistory(msgspec.Struct):
     """Recent recommendations and changes of one autoscaler, oldest first."""
 
-    recommendations: list[Moment] = []
-    changes: list[Moment] = []
+    recommendations: list[TimedReplicas] = []
+    changes: list[TimedReplicas] = []
 
-    def record(self, now: float, replicas: int) -> None:
+    def record_recommendation(self, now: float, replicas: int) -> None:
         """Add a recommendation.
 
         If it equals the previous one, it replaces that one: every window with the older also contains the newer.
         """
         if self.recommendations and self.recommendations[-1].replicas == replicas:
             self.recommendations.pop()
-        self.recommendations.append(Moment(now, replicas))
+        self.recommendations.append(TimedReplicas(now, replicas))
 
-    def forget(self, now: float) -> None:
-        for moments in (self.recommendations, self.changes):
-            while moments and moments[0].at <= now - LONGEST_SECONDS:
-                del moments[0]
+    def drop_expired(self, now: float) -> None:
+        for entries in (self.recommendations, self.changes):
+            while entries and entries[0].at <= now - MAX_HISTORY_SECONDS:
+                del entries[0]
 
 
-class Verdict(msgspec.Struct, frozen=True):
-    """``reason`` and ``message`` say why ``replicas`` is not the recommendation; they are empty if it is."""
+class LimitedReplicas(msgspec.Struct, frozen=True):
+    """A replica count after limits were applied. ``reason`` and ``message`` say why ``replicas`` is not the
+    recommendation; they are empty if it is."""
 
     replicas: int
     reason: str = ""
     message: str = ""
 
 
-def rules(spec: Object) -> tuple[Object, Object]:
+def get_scaling_rules(spec: Object) -> tuple[Object, Object]:
     """The rules for scaling up and for scaling down."""
     behavior = spec.get("behavior")
     if not behavior:
@@ -73,79 +76,85 @@ def rules(spec: Object) -> tuple[Object, Object]:
     return {**UP_RULES, **(behavior.get("scaleUp") or {})}, {**DOWN_RULES, **(behavior.get("scaleDown") or {})}
 
 
-def stabilized(spec: Object, current: int, recommended: int, recommendations: Sequence[Moment], now: float) -> Verdict:
+def stabilize_recommendation(
+    spec: Object, current: int, recommended: int, recommendations: Sequence[TimedReplicas], now: float
+) -> LimitedReplicas:
     """Scale up to the lowest, or down to the highest recommendation within the window."""
-    up, down = rules(spec)
-    rise = up.get("stabilizationWindowSeconds") or 0
-    fall = down.get("stabilizationWindowSeconds")
-    fall = DOWN_WINDOW_SECONDS if fall is None else fall
-    least = min([recommended, *_since(recommendations, now - rise)])
-    greatest = max([recommended, *_since(recommendations, now - fall)])
-    found = min(max(current, least), greatest)
-    if found == recommended:
-        return Verdict(found)
-    if found < recommended:
-        return Verdict(found, "ScaleUpStabilized", STABLE_UP)
-    return Verdict(found, "ScaleDownStabilized", STABLE_DOWN)
+    up, down = get_scaling_rules(spec)
+    up_window = up.get("stabilizationWindowSeconds") or 0
+    down_window = down.get("stabilizationWindowSeconds")
+    down_window = DOWN_WINDOW_SECONDS if down_window is None else down_window
+    least = min([recommended, *_list_replicas_since(recommendations, now - up_window)])
+    greatest = max([recommended, *_list_replicas_since(recommendations, now - down_window)])
+    replicas = min(max(current, least), greatest)
+    if replicas == recommended:
+        return LimitedReplicas(replicas)
+    if replicas < recommended:
+        return LimitedReplicas(replicas, "ScaleUpStabilized", STABILIZED_UP_MESSAGE)
+    return LimitedReplicas(replicas, "ScaleDownStabilized", STABILIZED_DOWN_MESSAGE)
 
 
-def limited(spec: Object, current: int, recommended: int, changes: Sequence[Moment], now: float) -> Verdict:
+def apply_scaling_limits(
+    spec: Object, current: int, recommended: int, changes: Sequence[TimedReplicas], now: float
+) -> LimitedReplicas:
     """Apply the minimum, the maximum and the scaling policies."""
-    up, down = rules(spec)
-    low, high = spec.get("minReplicas", 1), spec["maxReplicas"]
+    up, down = get_scaling_rules(spec)
+    min_replicas, max_replicas = spec.get("minReplicas", 1), spec["maxReplicas"]
     if recommended > current:
-        ceiling = max(current, _ceiling(up, current, changes, now))
-        if recommended > min(ceiling, high):
-            if high <= ceiling:
-                return _too_many(high)
+        ceiling = max(current, _compute_scale_up_limit(up, current, changes, now))
+        if recommended > min(ceiling, max_replicas):
+            if max_replicas <= ceiling:
+                return _limit_to_maximum(max_replicas)
             text = "the desired replica count is increasing faster than the maximum scale rate"
-            return Verdict(ceiling, "ScaleUpLimit", text)
+            return LimitedReplicas(ceiling, "ScaleUpLimit", text)
     elif recommended < current:
-        floor = min(current, _floor(down, current, changes, now))
-        if recommended < max(floor, low):
-            if low >= floor:
-                return _too_few(low)
+        floor = min(current, _compute_scale_down_limit(down, current, changes, now))
+        if recommended < max(floor, min_replicas):
+            if min_replicas >= floor:
+                return _limit_to_minimum(min_replicas)
             text = "the desired replica count is decreasing faster than the maximum scale rate"
-            return Verdict(floor, "ScaleDownLimit", text)
-    if recommended > high:
-        return _too_many(high)
-    return _too_few(low) if recommended < low else Verdict(recommended)
+            return LimitedReplicas(floor, "ScaleDownLimit", text)
+    if recommended > max_replicas:
+        return _limit_to_maximum(max_replicas)
+    return _limit_to_minimum(min_replicas) if recommended < min_replicas else LimitedReplicas(recommended)
 
 
-def _too_many(high: int) -> Verdict:
-    return Verdict(high, TOO_MANY, "the desired replica count is more than the maximum replica count")
+def _limit_to_maximum(max_replicas: int) -> LimitedReplicas:
+    return LimitedReplicas(max_replicas, TOO_MANY, "the desired replica count is more than the maximum replica count")
 
 
-def _too_few(low: int) -> Verdict:
-    return Verdict(low, TOO_FEW, "the desired replica count is less than the minimum replica count")
+def _limit_to_minimum(min_replicas: int) -> LimitedReplicas:
+    return LimitedReplicas(min_replicas, TOO_FEW, "the desired replica count is less than the minimum replica count")
 
 
-def _ceiling(stated: Object, current: int, changes: Sequence[Moment], now: float) -> int:
-    if stated["selectPolicy"] == "Disabled":
+def _compute_scale_up_limit(scaling_rules: Object, current: int, changes: Sequence[TimedReplicas], now: float) -> int:
+    if scaling_rules["selectPolicy"] == "Disabled":
         return current
-    found = [
+    limits = [
         start + value if kind == "Pods" else math.ceil(start * (100 + value) / 100)
-        for kind, value, start in _policies(stated, current, changes, now)
+        for kind, value, start in _iter_policies(scaling_rules, current, changes, now)
     ]
-    return min(found) if stated["selectPolicy"] == "Min" else max(found)
+    return min(limits) if scaling_rules["selectPolicy"] == "Min" else max(limits)
 
 
-def _floor(stated: Object, current: int, changes: Sequence[Moment], now: float) -> int:
-    if stated["selectPolicy"] == "Disabled":
+def _compute_scale_down_limit(scaling_rules: Object, current: int, changes: Sequence[TimedReplicas], now: float) -> int:
+    if scaling_rules["selectPolicy"] == "Disabled":
         return current
-    found = [
+    limits = [
         start - value if kind == "Pods" else start * (100 - value) // 100
-        for kind, value, start in _policies(stated, current, changes, now)
+        for kind, value, start in _iter_policies(scaling_rules, current, changes, now)
     ]
-    return max(found) if stated["selectPolicy"] == "Min" else min(found)
+    return max(limits) if scaling_rules["selectPolicy"] == "Min" else min(limits)
 
 
-def _policies(stated: Object, current: int, changes: Sequence[Moment], now: float) -> Iterable[tuple[str, int, int]]:
+def _iter_policies(
+    scaling_rules: Object, current: int, changes: Sequence[TimedReplicas], now: float
+) -> Iterable[tuple[str, int, int]]:
     """For each policy its type, its value, and the replica count at the start of its period."""
-    for policy in stated["policies"]:
-        start = current - sum(_since(changes, now - policy["periodSeconds"]))
+    for policy in scaling_rules["policies"]:
+        start = current - sum(_list_replicas_since(changes, now - policy["periodSeconds"]))
         yield policy["type"], policy["value"], start
 
 
-def _since(moments: Iterable[Moment], start: float) -> list[int]:
-    return [held.replicas for held in moments if held.at > start]
+def _list_replicas_since(entries: Iterable[TimedReplicas], start: float) -> list[int]:
+    return [entry.replicas for entry in entries if entry.at > start]

@@ -17,21 +17,21 @@ from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apimachinery.selectors import SelectorError, from_label_selector
 from orchestrator.client.protocol import Target as Place
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import RUNNING, pod
+from orchestrator.controllers.machinery.pods import RUNNING, get_pod_info
 from orchestrator.controllers.workloads.autoscaler_metrics import (
     MetricError,
-    Proposal,
+    ReplicaProposal,
     Tolerances,
-    count,
-    group,
-    ratio_to,
+    compute_replica_count,
+    group_pods,
+    make_average_ratio,
 )
-from orchestrator.controllers.workloads.autoscaler_target import Target, kind_of_target
+from orchestrator.controllers.workloads.autoscaler_target import ScaleTarget, resolve_target_kind
 
-CUSTOM, EXTERNAL = "custom.metrics.k8s.io", "external.metrics.k8s.io"
+CUSTOM_GROUP, EXTERNAL_GROUP = "custom.metrics.k8s.io", "external.metrics.k8s.io"
 CUSTOM_VERSIONS = ("v1beta2", "v1beta1")
 """The versions of ``custom.metrics.k8s.io``, in order of preference."""
-SOURCES = {"Pods": "pods", "Object": "object", "External": "external"}
+SOURCE_FIELDS = {"Pods": "pods", "Object": "object", "External": "external"}
 """For each metric type, the field of the metric's spec that describes its source."""
 MAX_REPLICAS = 2**31 - 1
 
@@ -39,178 +39,198 @@ ReadMetrics = Callable[[Place, Mapping[str, str]], Awaitable[Object]]
 """Returns the document of an aggregated API at a path, asked with a query. Raises ``StatusError``."""
 
 
-class Reading(msgspec.Struct, frozen=True):
+class MetricReading(msgspec.Struct, frozen=True):
     """The values of one metric: by pod key, or a single one with the key ""."""
 
     values: Mapping[str, int]
 
 
-Readings = Mapping[int, Reading | MetricError]
+MetricReadings = Mapping[int, MetricReading | MetricError]
 """The value of each metric, by the metric's position in the spec."""
 
 
-def scales_from_zero(spec: Object) -> bool:
+def can_scale_from_zero(spec: Object) -> bool:
     """Whether a metric has a value while there are no pods."""
     return any(metric["type"] in ("Object", "External") for metric in spec.get("metrics") or ())
 
 
-async def read(spec: Object, namespace: str, selector: str, ask: ReadMetrics | None) -> Readings:
+async def read_aggregated_metrics(
+    spec: Object, namespace: str, selector: str, read_metrics: ReadMetrics | None
+) -> MetricReadings:
     """Ask for the metrics of ``spec`` that other servers provide. ``selector`` selects the target's pods."""
-    found: dict[int, Reading | MetricError] = {}
+    readings: dict[int, MetricReading | MetricError] = {}
     for position, metric in enumerate(spec.get("metrics") or ()):
-        if metric["type"] in SOURCES:
+        if metric["type"] in SOURCE_FIELDS:
             try:
-                found[position] = await _read(metric, namespace, selector, ask)
-            except MetricError as problem:
-                found[position] = problem
-    return found
+                readings[position] = await _read_metric(metric, namespace, selector, read_metrics)
+            except MetricError as error:
+                readings[position] = error
+    return readings
 
 
-async def _read(metric: Object, namespace: str, selector: str, ask: ReadMetrics | None) -> Reading:
+async def _read_metric(
+    metric: Object, namespace: str, selector: str, read_metrics: ReadMetrics | None
+) -> MetricReading:
     kind = metric["type"]
-    source = metric[SOURCES[kind]]
-    name, own = source["metric"]["name"], _selector(metric)
-    if ask is None:
-        raise _failed(metric, f"no metrics of type {kind} are served: expected Resource")
+    source = metric[SOURCE_FIELDS[kind]]
+    name, metric_selector = source["metric"]["name"], _format_metric_selector(metric)
+    if read_metrics is None:
+        raise _build_metric_error(metric, f"no metrics of type {kind} are served: expected Resource")
     try:
         if kind == "External":
-            query = {"labelSelector": own} if own else {}
-            items = (await ask(Place(EXTERNAL, "v1beta1", name, namespace), query)).get("items") or []
+            query = {"labelSelector": metric_selector} if metric_selector else {}
+            items = (await read_metrics(Place(EXTERNAL_GROUP, "v1beta1", name, namespace), query)).get("items") or []
         else:
-            items = await _custom(source, namespace, selector if kind == "Pods" else "", own, ask)
+            items = await _read_custom_metric(
+                source, namespace, selector if kind == "Pods" else "", metric_selector, read_metrics
+            )
         if not items:
-            raise _failed(metric, f"no metrics returned from {_api(kind)} metrics API")
+            raise _build_metric_error(metric, f"no metrics returned from {_get_api_name(kind)} metrics API")
         if kind == "Object" and len(items) > 1:
-            raise _failed(metric, f"expected one value from {_api(kind)} metrics API, found {len(items)}")
+            raise _build_metric_error(
+                metric, f"expected one value from {_get_api_name(kind)} metrics API, found {len(items)}"
+            )
         values = [Quantity.parse(item["value"]).milli() for item in items]
         if kind == "Pods":
             names = [item["describedObject"]["name"] for item in items]
-            return Reading({f"{namespace}/{name}": value for name, value in zip(names, values, strict=True)})
-    except StatusError as refusal:
-        raise _failed(metric, f"unable to fetch metrics from {_api(kind)} metrics API: {refusal}") from refusal
+            return MetricReading({f"{namespace}/{name}": value for name, value in zip(names, values, strict=True)})
+    except StatusError as status_error:
+        raise _build_metric_error(
+            metric, f"unable to fetch metrics from {_get_api_name(kind)} metrics API: {status_error}"
+        ) from status_error
     except (KeyError, TypeError, ValueError, AttributeError) as error:
-        raise _failed(metric, f"unable to read the answer of {_api(kind)} metrics API: {error!r}") from error
-    return Reading({"": sum(values)})
+        raise _build_metric_error(
+            metric, f"unable to read the answer of {_get_api_name(kind)} metrics API: {error!r}"
+        ) from error
+    return MetricReading({"": sum(values)})
 
 
-async def _custom(source: Object, namespace: str, pods: str, own: str, ask: ReadMetrics) -> list[Object]:
+async def _read_custom_metric(
+    source: Object, namespace: str, pod_selector: str, metric_selector: str, read_metrics: ReadMetrics
+) -> list[Object]:
     """The values of a metric of the target's pods, or of the object that ``source`` describes."""
     name, described = source["metric"]["name"], source.get("describedObject")
-    query = {"labelSelector": pods, "metricLabelSelector": own}
-    place = Place(CUSTOM, "", "pods", namespace, "*", name)
+    query = {"labelSelector": pod_selector, "metricLabelSelector": metric_selector}
+    target = Place(CUSTOM_GROUP, "", "pods", namespace, "*", name)
     if described is not None and described["kind"] == "Namespace":
-        place = Place(CUSTOM, "", "metrics", namespace, name)
+        target = Place(CUSTOM_GROUP, "", "metrics", namespace, name)
     elif described is not None:
-        kind = kind_of_target(described)
-        place = Place(CUSTOM, "", kind.label, namespace, described["name"], name)
+        kind = resolve_target_kind(described)
+        target = Place(CUSTOM_GROUP, "", kind.label, namespace, described["name"], name)
     failure: StatusError | None = None
     for version in CUSTOM_VERSIONS:
         try:
-            served = msgspec.structs.replace(place, version=version)
-            found = await ask(served, {key: text for key, text in query.items() if text})
-            return list(found.get("items") or ())
-        except StatusError as refusal:
-            if refusal.code not in (404, 503):
+            versioned_target = msgspec.structs.replace(target, version=version)
+            document = await read_metrics(versioned_target, {key: text for key, text in query.items() if text})
+            return list(document.get("items") or ())
+        except StatusError as error:
+            if error.code not in (404, 503):
                 raise
-            failure = failure or refusal
+            failure = failure or error
     assert failure is not None
     raise failure
 
 
-def propose(
+def propose_for_aggregated_metric(
     metric: Object,
-    target: Target,
+    target: ScaleTarget,
     pods: Sequence[View],
-    reading: Reading | MetricError | None,
+    reading: MetricReading | MetricError | None,
     tolerances: Tolerances,
     now: float,
-) -> Proposal:
+) -> ReplicaProposal:
     """The proposal of one metric. Raises ``MetricError``."""
     if reading is None:
-        reading = _failed(metric, f"no metrics of type {metric['type']} are served: expected Resource")
+        reading = _build_metric_error(metric, f"no metrics of type {metric['type']} are served: expected Resource")
     if isinstance(reading, MetricError):
         raise reading
-    source = metric[SOURCES[metric["type"]]]
+    source = metric[SOURCE_FIELDS[metric["type"]]]
     if metric["type"] == "Pods":
-        return _by_pods(metric, source, target, pods, reading.values, tolerances, now)
-    total, wanted = reading.values[""], source["target"]
-    if wanted.get("value") is not None:
-        ratio = total / _milli(wanted["value"])
-        replicas, current = _by_ratio(target, pods, ratio, tolerances), {"value": total}
-    elif wanted.get("averageValue") is not None:
-        each, running = _milli(wanted["averageValue"]), target.running
-        held = running > 0 and tolerances.holds(total / (each * running))
-        replicas = running if held else math.ceil(total / each)
+        return _propose_by_pods_metric(metric, source, target, pods, reading.values, tolerances, now)
+    total, target_spec = reading.values[""], source["target"]
+    if target_spec.get("value") is not None:
+        ratio = total / _parse_positive_milli(target_spec["value"])
+        replicas, current = _scale_by_ratio(target, pods, ratio, tolerances), {"value": total}
+    elif target_spec.get("averageValue") is not None:
+        per_pod_target, running = _parse_positive_milli(target_spec["averageValue"]), target.running
+        within_tolerance = running > 0 and tolerances.is_within(total / (per_pod_target * running))
+        replicas = running if within_tolerance else math.ceil(total / per_pod_target)
         current = {"averageValue": math.ceil(total / running) if running else total}
     else:
-        raise _failed(metric, "expected value or averageValue in the target, found neither")
-    return Proposal(min(replicas, MAX_REPLICAS), _status(metric, source, current), _name(metric, source))
+        raise _build_metric_error(metric, "expected value or averageValue in the target, found neither")
+    return ReplicaProposal(
+        min(replicas, MAX_REPLICAS), _build_metric_status(metric, source, current), _describe_metric(metric, source)
+    )
 
 
-def _by_pods(
+def _propose_by_pods_metric(
     metric: Object,
     source: Object,
-    target: Target,
+    target: ScaleTarget,
     pods: Sequence[View],
     values: Mapping[str, int],
     tolerances: Tolerances,
     now: float,
-) -> Proposal:
+) -> ReplicaProposal:
     """The proposal of a Pods metric. It is computed like a resource's average value, but pods that have just started
     count too."""
-    wanted = _milli(source["target"]["averageValue"])
+    target_average = _parse_positive_milli(source["target"]["averageValue"])
     usage = {view.key: values[view.key] for view in pods if view.key in values}
-    groups = group(pods, usage, {}, "", now)
+    groups = group_pods(pods, usage, {}, "", now)
     if not groups.usage:
-        raise _failed(metric, "did not receive metrics for targeted pods (pods might be unready)")
-    replicas = count(target.replicas, groups, ratio_to(wanted), lambda view: wanted, tolerances)
+        raise _build_metric_error(metric, "did not receive metrics for targeted pods (pods might be unready)")
+    replicas = compute_replica_count(
+        target.replicas, groups, make_average_ratio(target_average), lambda view: target_average, tolerances
+    )
     average = sum(groups.usage.values()) // len(groups.usage)
-    return Proposal(replicas, _status(metric, source, {"averageValue": average}), _name(metric, source))
+    return ReplicaProposal(
+        replicas, _build_metric_status(metric, source, {"averageValue": average}), _describe_metric(metric, source)
+    )
 
 
-def _by_ratio(target: Target, pods: Sequence[View], ratio: float, tolerances: Tolerances) -> int:
+def _scale_by_ratio(target: ScaleTarget, pods: Sequence[View], ratio: float, tolerances: Tolerances) -> int:
     if not target.replicas:
         return math.ceil(ratio)
-    if tolerances.holds(ratio):
+    if tolerances.is_within(ratio):
         return target.replicas
-    ready = sum(held.ready and held.phase == RUNNING for held in map(pod, pods))
+    ready = sum(pod_info.ready and pod_info.phase == RUNNING for pod_info in map(get_pod_info, pods))
     return math.ceil(ratio * ready)
 
 
-def _milli(text: str) -> int:
+def _parse_positive_milli(text: str) -> int:
     return max(1, Quantity.parse(text).milli())
 
 
-def _status(metric: Object, source: Object, current: Mapping[str, int]) -> Object:
+def _build_metric_status(metric: Object, source: Object, current: Mapping[str, int]) -> Object:
     """The metric's entry in ``status.currentMetrics``."""
-    kept = {name: source[name] for name in ("metric", "describedObject") if name in source}
-    amounts = {name: str(Quantity.of_milli(value)) for name, value in current.items()}
-    return {"type": metric["type"], SOURCES[metric["type"]]: kept | {"current": amounts}}
+    identity = {name: source[name] for name in ("metric", "describedObject") if name in source}
+    amounts = {name: str(Quantity.from_milli(value)) for name, value in current.items()}
+    return {"type": metric["type"], SOURCE_FIELDS[metric["type"]]: identity | {"current": amounts}}
 
 
-def _name(metric: Object, source: Object) -> str:
+def _describe_metric(metric: Object, source: Object) -> str:
     name = source["metric"]["name"]
     match metric["type"]:
         case "Pods":
             return f"pods metric {name}"
         case "Object" if source["target"].get("value") is not None:
             return f"{source['describedObject']['kind']} metric {name}"
-    return f"external metric {name}({_selector(metric) or 'nil'})"
+    return f"external metric {name}({_format_metric_selector(metric) or 'nil'})"
 
 
-def _selector(metric: Object) -> str:
-    stated = metric[SOURCES[metric["type"]]]["metric"].get("selector")
+def _format_metric_selector(metric: Object) -> str:
+    label_selector = metric[SOURCE_FIELDS[metric["type"]]]["metric"].get("selector")
     try:
-        return str(from_label_selector(stated)) if stated else ""
+        return str(from_label_selector(label_selector)) if label_selector else ""
     except SelectorError as error:
-        raise _failed(metric, str(error)) from error
+        raise _build_metric_error(metric, str(error)) from error
 
 
-def _api(kind: str) -> str:
+def _get_api_name(kind: str) -> str:
     return "external" if kind == "External" else "custom"
 
 
-def _failed(metric: Object, why: str) -> MetricError:
+def _build_metric_error(metric: Object, reason: str) -> MetricError:
     kind = metric["type"]
-    name = ((metric.get(SOURCES[kind]) or {}).get("metric") or {}).get("name", "")
-    return MetricError(f"FailedGet{kind}Metric", f"unable to get metric {name}: {why}" if name else why)
+    name = ((metric.get(SOURCE_FIELDS[kind]) or {}).get("metric") or {}).get("name", "")
+    return MetricError(f"FailedGet{kind}Metric", f"unable to get metric {name}: {reason}" if name else reason)

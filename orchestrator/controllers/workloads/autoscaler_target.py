@@ -7,20 +7,20 @@ from collections.abc import Mapping, Sequence
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.selectors import Selector, selector_text
+from orchestrator.apimachinery.selectors import Selector, format_selector
 from orchestrator.client.cache import Cache
-from orchestrator.client.kinds import DEPLOYMENTS, REPLICASETS, REPLICATIONCONTROLLERS, STATEFULSETS, Kind, kind_for
-from orchestrator.client.served import served
+from orchestrator.client.kinds import DEPLOYMENTS, REPLICASETS, REPLICATIONCONTROLLERS, STATEFULSETS, Kind, find_kind
+from orchestrator.client.served import list_built_in_kinds
 from orchestrator.client.view import View
 
-FOLLOWED = (DEPLOYMENTS, REPLICASETS, STATEFULSETS, REPLICATIONCONTROLLERS)
+CACHED_TARGET_KINDS = (DEPLOYMENTS, REPLICASETS, STATEFULSETS, REPLICATIONCONTROLLERS)
 """Kinds whose scale is read from the cache. Writes carry the revision that was read, so a stale one is refused."""
 
-ABSENT = "/"
+MISSING_LABEL = "/"
 """Stands for a missing label; it is not a valid label value."""
 
 
-class Target(msgspec.Struct, frozen=True):
+class ScaleTarget(msgspec.Struct, frozen=True):
     """The scale of a workload; ``running`` is the number of its pods, ``revision`` that of the object."""
 
     replicas: int
@@ -29,31 +29,31 @@ class Target(msgspec.Struct, frozen=True):
     revision: str = ""
 
 
-def target_of(scale: Object) -> Target:
+def parse_scale(scale: Object) -> ScaleTarget:
     """Read an ``autoscaling/v1`` Scale."""
     status = scale.get("status") or {}
     replicas = (scale.get("spec") or {}).get("replicas", 0)
     revision = (scale.get("metadata") or {}).get("resourceVersion", "")
-    return Target(replicas, status.get("replicas", 0), status.get("selector", ""), revision)
+    return ScaleTarget(replicas, status.get("replicas", 0), status.get("selector", ""), revision)
 
 
-def target_of_view(view: View) -> Target:
+def read_workload_scale(view: View) -> ScaleTarget:
     """Read the scale from a Deployment, ReplicaSet, StatefulSet or ReplicationController."""
-    stated = view.spec.get("selector") or {}
-    plain = bool(stated) and not ("matchLabels" in stated or "matchExpressions" in stated)
-    text = selector_text({"matchLabels": stated} if plain else stated) if stated else ""
-    return Target(view.spec.get("replicas", 0), view.status.get("replicas", 0), text, str(view.revision))
+    selector = view.spec.get("selector") or {}
+    is_label_map = bool(selector) and not ("matchLabels" in selector or "matchExpressions" in selector)
+    text = format_selector({"matchLabels": selector} if is_label_map else selector) if selector else ""
+    return ScaleTarget(view.spec.get("replicas", 0), view.status.get("replicas", 0), text, str(view.revision))
 
 
-def kind_of_target(reference: Object) -> Kind:
+def resolve_target_kind(reference: Object) -> Kind:
     """The kind in a ``scaleTargetRef``; for an unknown one the plural is guessed."""
     version, name = reference.get("apiVersion", "v1"), reference["kind"]
-    known = kind_for(version, name)
-    if known is not None:
-        return known
-    group, _, plain = version.rpartition("/")
-    found = next((kind for kind in served() if (kind.group, kind.kind) == (group, name)), None)
-    return found or Kind(group, plain, name.lower() + "s", name)
+    built_in = find_kind(version, name)
+    if built_in is not None:
+        return built_in
+    group, _, bare_version = version.rpartition("/")
+    served_kind = next((kind for kind in list_built_in_kinds() if (kind.group, kind.kind) == (group, name)), None)
+    return served_kind or Kind(group, bare_version, name.lower() + "s", name)
 
 
 class PodsByLabel:
@@ -61,27 +61,27 @@ class PodsByLabel:
 
     def __init__(self, cache: Cache) -> None:
         self._cache = cache
-        self._seen = (0, 0)
+        self._cache_state = (0, 0)
         self._groups: dict[tuple[str, str], Mapping[str, Sequence[View]]] = {}
 
     def select(self, selector: Selector, namespace: str) -> Sequence[View]:
-        exact = selector.exact()
+        exact = selector.exact_matches()
         if not exact:
             return self._cache.select(selector, namespace)
         label, value = next(iter(exact.items()))
         if len(selector.requirements) == 1:
-            return self._group(namespace, label).get(value, ())
-        return [view for view in self._group(namespace, label).get(value, ()) if selector.matches(view.labels)]
+            return self._group_by_label(namespace, label).get(value, ())
+        return [view for view in self._group_by_label(namespace, label).get(value, ()) if selector.matches(view.labels)]
 
-    def _group(self, namespace: str, label: str) -> Mapping[str, Sequence[View]]:
-        seen = (self._cache.revision, len(self._cache))
-        if seen != self._seen:
-            self._seen = seen
+    def _group_by_label(self, namespace: str, label: str) -> Mapping[str, Sequence[View]]:
+        cache_state = (self._cache.revision, len(self._cache))
+        if cache_state != self._cache_state:
+            self._cache_state = cache_state
             self._groups.clear()
-        held = self._groups.get((namespace, label))
-        if held is None:
-            found: dict[str, list[View]] = {}
+        cached = self._groups.get((namespace, label))
+        if cached is None:
+            groups: dict[str, list[View]] = {}
             for view in self._cache.list(namespace):
-                found.setdefault(view.labels.get(label, ABSENT), []).append(view)
-            held = self._groups[namespace, label] = found
-        return held
+                groups.setdefault(view.labels.get(label, MISSING_LABEL), []).append(view)
+            cached = self._groups[namespace, label] = groups
+        return cached

@@ -13,7 +13,7 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import CONTROLLERREVISIONS
-from orchestrator.client.protocol import Request, Want
+from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, delete, patch
 from orchestrator.client.view import View
 from orchestrator.controllers.workloads.deployment_revisions import template_hash
@@ -23,7 +23,7 @@ HISTORY_LABEL = "controller.kubernetes.io/hash"
 DEFAULT_LIMIT = 10
 
 
-class History(msgspec.Struct, frozen=True):
+class RevisionHistory(msgspec.Struct, frozen=True):
     """The write that brings the history up to date, if any. ``name`` is the revision of the current template."""
 
     name: str
@@ -33,53 +33,55 @@ class History(msgspec.Struct, frozen=True):
     create: Object | None = None
     renumber: tuple[View, int] | None = None
 
-    def requests(self, namespace: str) -> list[Request]:
+    def build_requests(self, namespace: str) -> list[Request]:
         if self.create is not None:
             return [create(CONTROLLERREVISIONS, self.create, namespace)]
         if self.renumber is not None:
             view, number = self.renumber
             change = {"metadata": {"uid": view.uid}, "revision": number}
-            return [patch(CONTROLLERREVISIONS, view.name, namespace, change, want=Want.REVISION)]
+            return [patch(CONTROLLERREVISIONS, view.name, namespace, change, want=ResponseDetail.REVISION)]
         return []
 
 
-def number(view: View) -> int:
-    held: int = view.rest.get("revision", 0)
-    return held
+def get_revision_number(view: View) -> int:
+    revision: int = view.rest.get("revision", 0)
+    return revision
 
 
-def data_of(template: Object) -> Object:
+def build_revision_data(template: Object) -> Object:
     return {"spec": {"template": {**template, "$patch": "replace"}}}
 
 
-def template_of(revision: Object | None) -> Object:
+def extract_template(revision: Object | None) -> Object:
     """The pod template in the data of a revision."""
-    stated = (((revision or {}).get("data") or {}).get("spec") or {}).get("template") or {}
-    return {name: value for name, value in stated.items() if name != "$patch"}
+    template = (((revision or {}).get("data") or {}).get("spec") or {}).get("template") or {}
+    return {name: value for name, value in template.items() if name != "$patch"}
 
 
-def history(owner: View, revisions: Iterable[View], reference: Object, collisions: int) -> History:
+def plan_history(owner: View, revisions: Iterable[View], reference: Object, collisions: int) -> RevisionHistory:
     """Find the revision of the owner's template, or plan to create it."""
-    held = sorted(revisions, key=lambda view: (number(view), view.meta.creationTimestamp or "", view.name))
+    ordered = sorted(
+        revisions, key=lambda view: (get_revision_number(view), view.meta.creationTimestamp or "", view.name)
+    )
     template = owner.spec.get("template") or {}
-    data = data_of(template)
-    newest = number(held[-1]) if held else 0
-    equal = [view for view in held if (view.rest.get("data") or {}) == data]
+    data = build_revision_data(template)
+    newest = get_revision_number(ordered[-1]) if ordered else 0
+    equal = [view for view in ordered if (view.rest.get("data") or {}) == data]
     if equal:
-        found = equal[-1]
-        renumber = (found, newest + 1) if number(found) < newest else None
-        return History(found.name, hash_of(found), held, renumber=renumber)
+        matching = equal[-1]
+        renumber = (matching, newest + 1) if get_revision_number(matching) < newest else None
+        return RevisionHistory(matching.name, get_revision_hash(matching), ordered, renumber=renumber)
     suffix = template_hash(template, collisions)
-    made = _revision(owner, reference, data, suffix, newest + 1)
-    return History(made["metadata"]["name"], suffix, held, create=made)
+    manifest = _build_revision(owner, reference, data, suffix, newest + 1)
+    return RevisionHistory(manifest["metadata"]["name"], suffix, ordered, create=manifest)
 
 
-def hash_of(revision: View) -> str:
+def get_revision_hash(revision: View) -> str:
     labels = revision.labels
     return labels.get(HASH_LABEL) or labels.get(HISTORY_LABEL) or revision.name.rpartition("-")[2]
 
 
-def _revision(owner: View, reference: Object, data: Object, suffix: str, revision: int) -> Object:
+def _build_revision(owner: View, reference: Object, data: Object, suffix: str, revision: int) -> Object:
     labels = ((owner.spec.get("template") or {}).get("metadata") or {}).get("labels") or {}
     metadata: Object = {
         "name": f"{owner.name}-{suffix}",
@@ -93,27 +95,32 @@ def _revision(owner: View, reference: Object, data: Object, suffix: str, revisio
         "apiVersion": CONTROLLERREVISIONS.api_version,
         "kind": CONTROLLERREVISIONS.kind,
         "metadata": metadata,
-        "data": _in_order(data),
+        "data": _sort_keys(data),
         "revision": revision,
     }
 
 
-def _in_order(value: Any) -> Any:
-    """``value`` with sorted keys, as Go writes a map: clients compare the JSON of the data with that of a template."""
+def _sort_keys(value: Any) -> Any:
+    """Return ``value`` with sorted keys, as Go writes a map: clients compare the JSON of the data with that of a
+    template."""
     if isinstance(value, dict):
-        return {key: _in_order(value[key]) for key in sorted(value)}
-    return [_in_order(item) for item in value] if isinstance(value, list) else value
+        return {key: _sort_keys(value[key]) for key in sorted(value)}
+    return [_sort_keys(item) for item in value] if isinstance(value, list) else value
 
 
-def is_ours(existing: Object, made: Object) -> bool:
-    """Whether an existing revision is the one to be created: the answer to an earlier create was lost."""
-    owners = [held.get("uid") for held in existing["metadata"].get("ownerReferences") or ()]
-    return existing.get("data") == made["data"] and made["metadata"]["ownerReferences"][0]["uid"] in owners
+def is_same_revision(existing: Object, manifest: Object) -> bool:
+    """Whether an existing revision is the one to be created: the response to an earlier create was lost."""
+    owners = [reference.get("uid") for reference in existing["metadata"].get("ownerReferences") or ()]
+    return existing.get("data") == manifest["data"] and manifest["metadata"]["ownerReferences"][0]["uid"] in owners
 
 
-def surplus(held: Sequence[View], living: Iterable[str], limit: int) -> list[Request]:
-    """Requests that delete the oldest unused revisions beyond ``limit``. ``living`` has the names or hashes in use."""
-    used = set(living)
-    spare = [view for view in held if view.name not in used and hash_of(view) not in used and not view.deleting]
-    excess = len(spare) - max(0, limit)
-    return [delete(CONTROLLERREVISIONS, view.name, view.namespace, uid=view.uid) for view in spare[: max(0, excess)]]
+def plan_history_truncation(revisions: Sequence[View], in_use: Iterable[str], limit: int) -> list[Request]:
+    """Requests that delete the oldest unused revisions beyond ``limit``. ``in_use`` has the names or hashes in use."""
+    used = set(in_use)
+    unused = [
+        view
+        for view in revisions
+        if view.name not in used and get_revision_hash(view) not in used and not view.deleting
+    ]
+    excess = len(unused) - max(0, limit)
+    return [delete(CONTROLLERREVISIONS, view.name, view.namespace, uid=view.uid) for view in unused[: max(0, excess)]]

@@ -17,20 +17,30 @@ from orchestrator.client.requests import create, delete, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.controllers.machinery.keys import Watched, own_keys, owner_keys, workload_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, refusals, requeue_after, retry
+from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.machinery.ownership import (
-    Claim,
-    adopt_request,
-    claim,
-    controller_reference,
-    release_request,
+    OwnershipClaim,
+    build_adopt_request,
+    build_controller_reference,
+    build_release_request,
+    claim_objects,
     still_exists,
 )
-from orchestrator.controllers.machinery.pods import ORPHANS, orphans
+from orchestrator.controllers.machinery.pods import ORPHANS, index_orphans
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
-from orchestrator.controllers.workloads.daemonset_plan import Plan, plan, status_of, take_snapshot
-from orchestrator.controllers.workloads.daemonset_pod import daemon_selector, facts, make_pod, node_of
-from orchestrator.controllers.workloads.revision_writer import sync_history, truncate
+from orchestrator.controllers.workloads.daemonset_plan import (
+    DaemonSetPlan,
+    compute_daemonset_status,
+    plan_daemon_pods,
+    take_snapshot,
+)
+from orchestrator.controllers.workloads.daemonset_pod import (
+    build_daemon_pod,
+    get_daemonset_selector,
+    get_target_node,
+    read_daemonset_info,
+)
+from orchestrator.controllers.workloads.revision_writer import sync_history, truncate_history
 
 BURST_PODS = 250
 """The most creates, and the most deletes, in one batch; the next batch waits until the cache contains this one."""
@@ -40,7 +50,7 @@ MAX_BACKOFFS = 16_384
 """Maximum of remembered back-offs; the oldest is dropped first."""
 
 
-class Backoff(msgspec.Struct, frozen=True):
+class NodeBackoff(msgspec.Struct, frozen=True):
     delay: float
     until: float
 
@@ -50,7 +60,7 @@ class DaemonSets(Controller, kind=DAEMONSETS):
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
-        self._backoffs: dict[tuple[str, str], Backoff] = {}
+        self._backoffs: dict[tuple[str, str], NodeBackoff] = {}
         """The back-off of each DaemonSet on each node, by the DaemonSet's uid and the node's name."""
 
     workers: ClassVar[int] = 8
@@ -59,13 +69,15 @@ class DaemonSets(Controller, kind=DAEMONSETS):
         return [
             Watched(DAEMONSETS, own_keys),
             Watched(
-                PODS, workload_keys(DAEMONSETS, lambda: self.cache(DAEMONSETS), daemon_selector), {ORPHANS: orphans}
+                PODS,
+                workload_keys(DAEMONSETS, lambda: self.cache(DAEMONSETS), get_daemonset_selector),
+                {ORPHANS: index_orphans},
             ),
-            Watched(CONTROLLERREVISIONS, owner_keys(DAEMONSETS), {ORPHANS: orphans}),
-            Watched(NODES, self._node_keys),
+            Watched(CONTROLLERREVISIONS, owner_keys(DAEMONSETS), {ORPHANS: index_orphans}),
+            Watched(NODES, self._keys_for_node),
         ]
 
-    def _node_keys(self, old: View | None, new: View | None) -> Iterable[str]:
+    def _keys_for_node(self, old: View | None, new: View | None) -> Iterable[str]:
         """All DaemonSets, when a node is added or removed or its labels or spec change."""
         if old is not None and new is not None and old.encoded.rest == new.encoded.rest and old.labels == new.labels:
             return ()
@@ -75,65 +87,69 @@ class DaemonSets(Controller, kind=DAEMONSETS):
         owner = self.cache(DAEMONSETS).get_key(key)
         if owner is None or owner.deleting:
             return DONE
-        wanted = owner.facts(facts)
+        daemon_info = owner.facts(read_daemonset_info)
         pods = self.cache(PODS)
-        claimed = claim(owner, wanted.selector, pods.by_owner(owner.uid), pods.by_index(ORPHANS, owner.namespace))
+        claimed = claim_objects(
+            owner, daemon_info.selector, pods.by_owner(owner.uid), pods.by_index(ORPHANS, owner.namespace)
+        )
         if claimed.adopt and not await still_exists(self.client, DAEMONSETS, owner):
             return retry(f"{key} is being deleted: nothing is adopted")
-        synced = await sync_history(self, key, owner, wanted.selector)
-        mine = [*claimed.mine, *claimed.adopt]
+        synced = await sync_history(self, key, owner, daemon_info.selector)
+        owned_pods = [*claimed.mine, *claimed.adopt]
         now = self.now()
-        snapshot = take_snapshot(wanted, self.cache(NODES).list(), mine, synced.history.hash, now)
-        planned = plan(snapshot, self._seconds_left(owner, now))
+        snapshot = take_snapshot(daemon_info, self.cache(NODES).list(), owned_pods, synced.history.hash, now)
+        planned = plan_daemon_pods(snapshot, self._compute_backoff_remaining(owner, now))
         failure = await self._perform_plan(key, owner, planned, claimed, snapshot.hash)
-        await truncate(self, key, owner, synced, [view.labels.get(HASH_LABEL, "") for view in mine])
-        status = status_of(owner, snapshot, synced.collisions)
+        await truncate_history(self, key, owner, synced, [view.labels.get(HASH_LABEL, "") for view in owned_pods])
+        status = compute_daemonset_status(owner, snapshot, synced.collisions)
         if status != owner.status:
-            refused = refusals(await self.write(key, DAEMONSETS, [update_status(DAEMONSETS, owner, status)]))
-            if refused and refused[0][1] != "NotFound":
-                return retry(refused[0][2])
+            failures = list_failed_writes(await self.write(key, DAEMONSETS, [update_status(DAEMONSETS, owner, status)]))
+            if failures and failures[0][1] != "NotFound":
+                return retry(failures[0][2])
         if failure:
             return retry(failure)
         return requeue_after(planned.again_seconds) if planned.again_seconds is not None else DONE
 
-    def _seconds_left(self, owner: View, now: float) -> dict[str, float]:
-        return {node: held.until - now for (uid, node), held in self._backoffs.items() if uid == owner.uid}
+    def _compute_backoff_remaining(self, owner: View, now: float) -> dict[str, float]:
+        return {node: backoff.until - now for (uid, node), backoff in self._backoffs.items() if uid == owner.uid}
 
-    async def _perform_plan(self, key: str, owner: View, planned: Plan, claimed: Claim, suffix: str) -> str:
+    async def _perform_plan(
+        self, key: str, owner: View, planned: DaemonSetPlan, claimed: OwnershipClaim, suffix: str
+    ) -> str:
         """Write the next batch of the plan. Returns the message of the first refused create or delete, or ""."""
-        reference = controller_reference(owner)
-        nodes, gone = planned.create[:BURST_PODS], planned.delete[:BURST_PODS]
-        writes = [create(PODS, make_pod(owner, suffix, node, reference), owner.namespace) for node in nodes]
-        writes += [delete(PODS, view.name, view.namespace, uid=view.uid) for view in gone]
-        writes += [adopt_request(PODS, view, reference) for view in claimed.adopt]
-        writes += [release_request(PODS, view, owner.uid) for view in claimed.release]
+        reference = build_controller_reference(owner)
+        nodes, deleted = planned.create[:BURST_PODS], planned.delete[:BURST_PODS]
+        writes = [create(PODS, build_daemon_pod(owner, suffix, node, reference), owner.namespace) for node in nodes]
+        writes += [delete(PODS, view.name, view.namespace, uid=view.uid) for view in deleted]
+        writes += [build_adopt_request(PODS, view, reference) for view in claimed.adopt]
+        writes += [build_release_request(PODS, view, owner.uid) for view in claimed.release]
         if not writes:
             return ""
         for view in planned.failed:
-            self._back_off(owner, view)
+            self._record_pod_failure(owner, view)
         responses = await self.write(key, PODS, writes)
-        return self._record_events(owner, len(nodes), gone, responses)
+        return self._record_events(owner, len(nodes), deleted, responses)
 
-    def _back_off(self, owner: View, view: View) -> None:
-        node, now = node_of(view), self.now()
-        held = self._backoffs.pop((owner.uid, node), None)
-        fresh = held is None or now > held.until + MAX_BACKOFF_SECONDS
-        delay = BACKOFF_SECONDS if fresh or held is None else min(held.delay * 2, MAX_BACKOFF_SECONDS)
-        self._backoffs[owner.uid, node] = Backoff(delay, now + delay)
+    def _record_pod_failure(self, owner: View, view: View) -> None:
+        node, now = get_target_node(view), self.now()
+        previous = self._backoffs.pop((owner.uid, node), None)
+        fresh = previous is None or now > previous.until + MAX_BACKOFF_SECONDS
+        delay = BACKOFF_SECONDS if fresh or previous is None else min(previous.delay * 2, MAX_BACKOFF_SECONDS)
+        self._backoffs[owner.uid, node] = NodeBackoff(delay, now + delay)
         while len(self._backoffs) > MAX_BACKOFFS:
             del self._backoffs[next(iter(self._backoffs))]
         text = f"Found failed daemon pod {view.key} on node {node}, will try to kill it"
         self.event(DAEMONSETS, owner, "FailedDaemonPod", text, warning=True)
 
     def _record_events(self, owner: View, created: int, deleted: list[View], responses: list[Response]) -> str:
-        """Record Events about the writes. Returns the message of the first refusal that needs a retry."""
-        first = ""
-        refused = {position: (reason, message) for position, reason, message in refusals(responses)}
+        """Record Events about the writes. Returns the message of the first error that needs a retry."""
+        first_error = ""
+        failures = {position: (reason, message) for position, reason, message in list_failed_writes(responses)}
         for position, response in enumerate(responses[: created + len(deleted)]):
-            reason, message = refused.get(position, ("", ""))
+            reason, message = failures.get(position, ("", ""))
             if position < created:
                 if reason:
-                    first = first or message
+                    first_error = first_error or message
                     self.event(DAEMONSETS, owner, "FailedCreate", f"Error creating: {message}", warning=True)
                 elif response.object is not None:
                     name = response.object.decode_metadata()["name"]
@@ -141,6 +157,6 @@ class DaemonSets(Controller, kind=DAEMONSETS):
             elif not reason:
                 self.event(DAEMONSETS, owner, "SuccessfulDelete", f"Deleted pod: {deleted[position - created].name}")
             elif reason != "NotFound":
-                first = first or message
+                first_error = first_error or message
                 self.event(DAEMONSETS, owner, "FailedDelete", f"Error deleting: {message}", warning=True)
-        return first
+        return first_error

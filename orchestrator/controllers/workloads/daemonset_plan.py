@@ -8,13 +8,13 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import FAILED, available, created_at, pod
-from orchestrator.controllers.nodes.fit import Fit, fit
+from orchestrator.controllers.machinery.pods import FAILED, get_creation_time, get_pod_info, is_pod_available
+from orchestrator.controllers.nodes.fit import NodeFit, check_node_fit
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
-from orchestrator.controllers.workloads.daemonset_pod import DaemonFacts, node_of, scaled
+from orchestrator.controllers.workloads.daemonset_pod import DaemonSetInfo, get_target_node, resolve_int_or_percent
 
 
-class Plan(msgspec.Struct):
+class DaemonSetPlan(msgspec.Struct):
     """Pods to create and delete; filled step by step."""
 
     create: list[str] = []
@@ -25,160 +25,170 @@ class Plan(msgspec.Struct):
     again_seconds: float | None = None
 
 
-class Snapshot(msgspec.Struct, frozen=True):
+class DaemonSetSnapshot(msgspec.Struct, frozen=True):
     """What a plan is made from: whether each node suits the DaemonSet, and the DaemonSet's pods by node."""
 
-    wanted: DaemonFacts
-    nodes: dict[str, Fit]
+    wanted: DaemonSetInfo
+    nodes: dict[str, NodeFit]
     pods: dict[str, list[View]]
     hash: str
     now: float
 
     @property
     def desired(self) -> int:
-        return sum(one.start for one in self.nodes.values())
+        return sum(node_fit.start for node_fit in self.nodes.values())
 
     def is_available(self, view: View) -> bool:
-        return not view.deleting and available(pod(view), self.wanted.min_ready_seconds, self.now)
+        return not view.deleting and is_pod_available(get_pod_info(view), self.wanted.min_ready_seconds, self.now)
 
-    def updated(self, view: View) -> bool:
+    def is_updated(self, view: View) -> bool:
         return view.labels.get(HASH_LABEL) == self.hash
 
 
 def take_snapshot(
-    wanted: DaemonFacts, nodes: Iterable[View], pods: Iterable[View], suffix: str, now: float
-) -> Snapshot:
-    placed: dict[str, list[View]] = {}
+    daemon_info: DaemonSetInfo, nodes: Iterable[View], pods: Iterable[View], suffix: str, now: float
+) -> DaemonSetSnapshot:
+    pods_by_node: dict[str, list[View]] = {}
     for view in pods:
-        placed.setdefault(node_of(view), []).append(view)
-    for views in placed.values():
-        views.sort(key=lambda view: (created_at(view), view.name))
-    fits = {node.name: fit(wanted.spec, wanted.tolerations, node) for node in nodes}
-    return Snapshot(wanted, fits, placed, suffix, now)
+        pods_by_node.setdefault(get_target_node(view), []).append(view)
+    for views in pods_by_node.values():
+        views.sort(key=lambda view: (get_creation_time(view), view.name))
+    fits = {node.name: check_node_fit(daemon_info.spec, daemon_info.tolerations, node) for node in nodes}
+    return DaemonSetSnapshot(daemon_info, fits, pods_by_node, suffix, now)
 
 
-def plan(snapshot: Snapshot, backing_off: Mapping[str, float]) -> Plan:
+def plan_daemon_pods(snapshot: DaemonSetSnapshot, backing_off: Mapping[str, float]) -> DaemonSetPlan:
     """One pod for each suitable node. ``backing_off``: seconds that a node still has to wait after failures."""
-    made = Plan([], [], [])
-    for name, placed in snapshot.pods.items():
+    planned = DaemonSetPlan([], [], [])
+    for name, node_pods in snapshot.pods.items():
         if name not in snapshot.nodes:
-            made.delete += _not_deleting(placed)
+            planned.delete += _exclude_deleting(node_pods)
     for name, node_fit in snapshot.nodes.items():
-        placed = snapshot.pods.get(name, [])
-        if node_fit.start and not placed:
-            made.create.append(name)
-        elif placed and not node_fit.stay:
-            made.delete += _not_deleting(placed)
-        elif placed:
-            _keep_one(snapshot, name, placed, backing_off, made)
-    if snapshot.wanted.rolling and not (made.create or made.delete):
-        _roll(snapshot, made)
-    _requeue_for_availability(snapshot, made)
-    return made
+        node_pods = snapshot.pods.get(name, [])
+        if node_fit.start and not node_pods:
+            planned.create.append(name)
+        elif node_pods and not node_fit.stay:
+            planned.delete += _exclude_deleting(node_pods)
+        elif node_pods:
+            _plan_node_cleanup(snapshot, name, node_pods, backing_off, planned)
+    if snapshot.wanted.rolling and not (planned.create or planned.delete):
+        _plan_rolling_update(snapshot, planned)
+    _requeue_for_availability(snapshot, planned)
+    return planned
 
 
-def _not_deleting(placed: Sequence[View]) -> list[View]:
-    return [view for view in placed if not view.deleting]
+def _exclude_deleting(node_pods: Sequence[View]) -> list[View]:
+    return [view for view in node_pods if not view.deleting]
 
 
-def _keep_one(snapshot: Snapshot, name: str, placed: list[View], backing_off: Mapping[str, float], made: Plan) -> None:
+def _plan_node_cleanup(
+    snapshot: DaemonSetSnapshot,
+    name: str,
+    node_pods: list[View],
+    backing_off: Mapping[str, float],
+    planned: DaemonSetPlan,
+) -> None:
     """Replace finished pods. Of several running ones keep the oldest, or during a surge the oldest of each revision."""
     running: list[View] = []
-    for view in placed:
+    for view in node_pods:
         if view.deleting:
             continue
-        if not pod(view).finished:
+        if not get_pod_info(view).finished:
             running.append(view)
-        elif pod(view).phase == FAILED and backing_off.get(name, 0.0) > 0:
-            made.again_seconds = _shorter(made.again_seconds, backing_off[name])
+        elif get_pod_info(view).phase == FAILED and backing_off.get(name, 0.0) > 0:
+            planned.again_seconds = _pick_shorter_delay(planned.again_seconds, backing_off[name])
         else:
-            made.delete.append(view)
-            if pod(view).phase == FAILED:
-                made.failed.append(view)
+            planned.delete.append(view)
+            if get_pod_info(view).phase == FAILED:
+                planned.failed.append(view)
     if len(running) < 2:
         return
-    if not scaled(snapshot.wanted.max_surge, snapshot.desired):
-        made.delete += running[1:]
+    if not resolve_int_or_percent(snapshot.wanted.max_surge, snapshot.desired):
+        planned.delete += running[1:]
         return
-    new = [view for view in running if snapshot.updated(view)]
-    old = [view for view in running if not snapshot.updated(view)]
-    made.delete += new[1:] + old[1:]
+    new = [view for view in running if snapshot.is_updated(view)]
+    old = [view for view in running if not snapshot.is_updated(view)]
+    planned.delete += new[1:] + old[1:]
     if new and old and (snapshot.is_available(new[0]) or not snapshot.is_available(old[0])):
-        made.delete.append(old[0])
+        planned.delete.append(old[0])
 
 
-def _roll(snapshot: Snapshot, made: Plan) -> None:
-    surge = scaled(snapshot.wanted.max_surge, snapshot.desired)
+def _plan_rolling_update(snapshot: DaemonSetSnapshot, planned: DaemonSetPlan) -> None:
+    surge = resolve_int_or_percent(snapshot.wanted.max_surge, snapshot.desired)
     if surge:
-        _roll_with_surge(snapshot, surge, made)
+        _roll_with_surge(snapshot, surge, planned)
     else:
-        _roll_in_place(snapshot, max(1, scaled(snapshot.wanted.max_unavailable, snapshot.desired)), made)
+        _roll_in_place(
+            snapshot, max(1, resolve_int_or_percent(snapshot.wanted.max_unavailable, snapshot.desired)), planned
+        )
 
 
-def _roll_in_place(snapshot: Snapshot, budget: int, made: Plan) -> None:
+def _roll_in_place(snapshot: DaemonSetSnapshot, budget: int, planned: DaemonSetPlan) -> None:
     """Delete outdated pods: unavailable ones at once, the others within ``budget``."""
     candidates: list[View] = []
     for name, node_fit in snapshot.nodes.items():
         if not node_fit.start:
             continue
-        alive = _not_deleting(snapshot.pods.get(name, []))
+        alive = _exclude_deleting(snapshot.pods.get(name, []))
         if not alive:
             budget -= 1
-        elif snapshot.updated(alive[0]):
+        elif snapshot.is_updated(alive[0]):
             budget -= not snapshot.is_available(alive[0])
         elif snapshot.is_available(alive[0]):
             candidates.append(alive[0])
         else:
-            made.delete.append(alive[0])
+            planned.delete.append(alive[0])
             budget -= 1
-    made.delete += candidates[: max(0, budget)]
+    planned.delete += candidates[: max(0, budget)]
 
 
-def _roll_with_surge(snapshot: Snapshot, budget: int, made: Plan) -> None:
+def _roll_with_surge(snapshot: DaemonSetSnapshot, budget: int, planned: DaemonSetPlan) -> None:
     """Create new pods next to outdated ones, within ``budget``; an old pod is deleted when the new one is available."""
     candidates: list[str] = []
     for name, node_fit in snapshot.nodes.items():
         if not node_fit.start:
             continue
-        alive = _not_deleting(snapshot.pods.get(name, []))
-        new = [view for view in alive if snapshot.updated(view)]
-        old = [view for view in alive if not snapshot.updated(view)]
+        alive = _exclude_deleting(snapshot.pods.get(name, []))
+        new = [view for view in alive if snapshot.is_updated(view)]
+        old = [view for view in alive if not snapshot.is_updated(view)]
         if new and old:
             budget -= 1
         elif old and snapshot.is_available(old[0]):
             candidates.append(name)
         elif old:
-            made.create.append(name)
-    made.create += candidates[: max(0, budget)]
+            planned.create.append(name)
+    planned.create += candidates[: max(0, budget)]
 
 
-def _requeue_for_availability(snapshot: Snapshot, made: Plan) -> None:
-    for placed in snapshot.pods.values():
-        for view in placed:
-            held = pod(view)
-            if held.ready and held.ready_since and not view.deleting and not snapshot.is_available(view):
-                left = held.ready_since + snapshot.wanted.min_ready_seconds - snapshot.now
-                made.again_seconds = _shorter(made.again_seconds, left)
+def _requeue_for_availability(snapshot: DaemonSetSnapshot, planned: DaemonSetPlan) -> None:
+    for node_pods in snapshot.pods.values():
+        for view in node_pods:
+            pod_info = get_pod_info(view)
+            if pod_info.ready and pod_info.ready_since and not view.deleting and not snapshot.is_available(view):
+                remaining = pod_info.ready_since + snapshot.wanted.min_ready_seconds - snapshot.now
+                planned.again_seconds = _pick_shorter_delay(planned.again_seconds, remaining)
 
 
-def _shorter(one: float | None, other: float) -> float:
-    return other if one is None else min(one, other)
+def _pick_shorter_delay(current: float | None, other: float) -> float:
+    return other if current is None else min(current, other)
 
 
-def status_of(owner: View, snapshot: Snapshot, collisions: int) -> Object:
+def compute_daemonset_status(owner: View, snapshot: DaemonSetSnapshot, collisions: int) -> Object:
     current = misplaced = ready = available_count = updated = 0
     for name, node_fit in snapshot.nodes.items():
-        placed = snapshot.pods.get(name, [])
-        if not placed:
+        node_pods = snapshot.pods.get(name, [])
+        if not node_pods:
             continue
         if not node_fit.start:
             misplaced += 1
             continue
         current += 1
-        shown = next((view for view in placed if pod(view).ready and not view.deleting), placed[0])
-        ready += pod(shown).ready
-        available_count += snapshot.is_available(shown)
-        updated += any(snapshot.updated(view) for view in placed)
+        representative = next(
+            (view for view in node_pods if get_pod_info(view).ready and not view.deleting), node_pods[0]
+        )
+        ready += get_pod_info(representative).ready
+        available_count += snapshot.is_available(representative)
+        updated += any(snapshot.is_updated(view) for view in node_pods)
     status: Object = {
         "currentNumberScheduled": current,
         "numberMisscheduled": misplaced,

@@ -10,32 +10,32 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.node_terms import NAME_FIELD, required_terms
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import pod
+from orchestrator.controllers.machinery.pods import get_pod_info
 from orchestrator.controllers.nodes.taints import (
-    BY_CONDITION,
     NO_EXECUTE,
     NO_SCHEDULE,
     NOT_READY,
+    TAINT_BY_CONDITION,
     UNREACHABLE,
     UNSCHEDULABLE,
 )
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
-from orchestrator.controllers.workloads.template import pod_object
+from orchestrator.controllers.workloads.template import pod_from_template
 
 GENERATION_ANNOTATION = "deprecated.daemonset.template.generation"
 GENERATION_LABEL = "pod-template-generation"
 _TOLERATED = (
     (NOT_READY, NO_EXECUTE),
     (UNREACHABLE, NO_EXECUTE),
-    (BY_CONDITION["DiskPressure"], NO_SCHEDULE),
-    (BY_CONDITION["MemoryPressure"], NO_SCHEDULE),
-    (BY_CONDITION["PIDPressure"], NO_SCHEDULE),
+    (TAINT_BY_CONDITION["DiskPressure"], NO_SCHEDULE),
+    (TAINT_BY_CONDITION["MemoryPressure"], NO_SCHEDULE),
+    (TAINT_BY_CONDITION["PIDPressure"], NO_SCHEDULE),
     (UNSCHEDULABLE, NO_SCHEDULE),
 )
-_TOLERATED_ON_HOST = (BY_CONDITION["NetworkUnavailable"], NO_SCHEDULE)
+_TOLERATED_ON_HOST = (TAINT_BY_CONDITION["NetworkUnavailable"], NO_SCHEDULE)
 
 
-class DaemonFacts(msgspec.Struct, frozen=True):
+class DaemonSetInfo(msgspec.Struct, frozen=True):
     selector: Selector
     spec: Object
     """The pod spec of the template."""
@@ -46,15 +46,15 @@ class DaemonFacts(msgspec.Struct, frozen=True):
     min_ready_seconds: int
 
 
-def facts(view: View) -> DaemonFacts:
+def read_daemonset_info(view: View) -> DaemonSetInfo:
     spec = view.spec
     strategy = spec.get("updateStrategy") or {}
     rolling = strategy.get("rollingUpdate") or {}
     template_spec = (spec.get("template") or {}).get("spec") or {}
-    return DaemonFacts(
+    return DaemonSetInfo(
         from_label_selector(spec.get("selector")),
         template_spec,
-        tolerations(template_spec),
+        build_daemon_tolerations(template_spec),
         strategy.get("type", "RollingUpdate") == "RollingUpdate",
         rolling.get("maxUnavailable", 1),
         rolling.get("maxSurge", 0),
@@ -62,50 +62,56 @@ def facts(view: View) -> DaemonFacts:
     )
 
 
-def daemon_selector(view: View) -> Selector:
-    return view.facts(facts).selector
+def get_daemonset_selector(view: View) -> Selector:
+    return view.facts(read_daemonset_info).selector
 
 
-def scaled(stated: int | str, total: int) -> int:
+def resolve_int_or_percent(value: int | str, total: int) -> int:
     """The value of an int-or-percent field; a percentage of ``total`` is rounded up."""
-    return -(-int(stated.rstrip("%")) * total // 100) if isinstance(stated, str) else stated
+    return -(-int(value.rstrip("%")) * total // 100) if isinstance(value, str) else value
 
 
-def tolerations(spec: Object) -> list[Object]:
+def build_daemon_tolerations(spec: Object) -> list[Object]:
     """The template's tolerations and those that every daemon pod gets."""
     added = [*_TOLERATED, _TOLERATED_ON_HOST] if spec.get("hostNetwork") else list(_TOLERATED)
-    made = list(spec.get("tolerations") or ())
+    result = list(spec.get("tolerations") or ())
     for key, effect in added:
-        one = {"key": key, "operator": "Exists", "effect": effect}
-        if one not in made:
-            made.append(one)
-    return made
+        toleration = {"key": key, "operator": "Exists", "effect": effect}
+        if toleration not in result:
+            result.append(toleration)
+    return result
 
 
-def make_pod(owner: View, suffix: str, node: str, reference: Object) -> Object:
+def build_daemon_pod(owner: View, suffix: str, node: str, reference: Object) -> Object:
     """The pod for ``node``. The scheduler binds it; the affinity allows only this node."""
-    wanted = owner.facts(facts)
-    made = pod_object(owner.spec.get("template") or {}, owner.namespace, reference, generate_name=f"{owner.name}-")
-    labels = {**made["metadata"].get("labels", {}), HASH_LABEL: suffix}
+    daemon_info = owner.facts(read_daemonset_info)
+    manifest = pod_from_template(
+        owner.spec.get("template") or {}, owner.namespace, reference, generate_name=f"{owner.name}-"
+    )
+    labels = {**manifest["metadata"].get("labels", {}), HASH_LABEL: suffix}
     generation = owner.annotations.get(GENERATION_ANNOTATION)
     if generation:
         labels[GENERATION_LABEL] = generation
-    made["metadata"]["labels"] = labels
-    spec = {**wanted.spec, "tolerations": wanted.tolerations, "affinity": _affinity_to(wanted.spec, node)}
-    return {**made, "spec": spec}
+    manifest["metadata"]["labels"] = labels
+    spec = {
+        **daemon_info.spec,
+        "tolerations": daemon_info.tolerations,
+        "affinity": _build_node_affinity(daemon_info.spec, node),
+    }
+    return {**manifest, "spec": spec}
 
 
-def _affinity_to(spec: Object, node: str) -> Object:
+def _build_node_affinity(spec: Object, node: str) -> Object:
     affinity: dict[str, Any] = spec.get("affinity") or {}
     term = {"matchFields": [{"key": NAME_FIELD, "operator": "In", "values": [node]}]}
     required = {"nodeSelectorTerms": [term]}
-    placed = {**(affinity.get("nodeAffinity") or {}), "requiredDuringSchedulingIgnoredDuringExecution": required}
-    return {**affinity, "nodeAffinity": placed}
+    node_affinity = {**(affinity.get("nodeAffinity") or {}), "requiredDuringSchedulingIgnoredDuringExecution": required}
+    return {**affinity, "nodeAffinity": node_affinity}
 
 
-def node_of(view: View) -> str:
+def get_target_node(view: View) -> str:
     """The node of a pod, or the one in its affinity while it is not bound."""
-    bound = pod(view).node
+    bound = get_pod_info(view).node
     if bound:
         return bound
     for term in required_terms(view.spec) or ():

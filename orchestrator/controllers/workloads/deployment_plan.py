@@ -11,25 +11,25 @@ from orchestrator.client.view import View
 from orchestrator.controllers.workloads import deployment_revisions as revisions
 from orchestrator.controllers.workloads import deployment_status as statuses
 from orchestrator.controllers.workloads.rollout import (
-    Bounds,
-    Scale,
-    bounds,
-    count,
+    RolloutBounds,
+    ScaleChange,
+    compute_bounds,
     is_scaling,
-    new_size,
-    recreate_old,
-    rescale,
-    roll_new,
-    roll_old,
-    size,
-    total,
+    new_replicaset_size,
+    rescale_replicasets,
+    scale_down_old_replicasets,
+    scale_new_replicaset,
+    scale_old_to_zero,
+    spec_replicas,
+    status_count,
+    total_replicas,
 )
 
 HISTORY_LIMIT = 10
 """The default of ``revisionHistoryLimit``: how many old ReplicaSets are kept."""
 
 
-class Change(msgspec.Struct):
+class ReplicaSetChange(msgspec.Struct):
     """New values for annotations and spec fields of a ReplicaSet."""
 
     view: View
@@ -37,11 +37,11 @@ class Change(msgspec.Struct):
     spec: Object = {}
 
 
-class Plan(msgspec.Struct, frozen=True):
+class DeploymentPlan(msgspec.Struct, frozen=True):
     create: Object | None = None
     """The ReplicaSet for a new template."""
-    changes: tuple[Change, ...] = ()
-    scales: tuple[Scale, ...] = ()
+    changes: tuple[ReplicaSetChange, ...] = ()
+    scales: tuple[ScaleChange, ...] = ()
     """The size changes among ``changes``, for Events."""
     delete: tuple[View, ...] = ()
     revision: str = ""
@@ -49,56 +49,64 @@ class Plan(msgspec.Struct, frozen=True):
     status: Object = {}
 
 
-def plan(deployment: View, replicasets: Sequence[View], *, old_pods_run: bool, now: float) -> Plan:
-    """Pure. ``replicasets``: those that the Deployment owns; ``old_pods_run``: pods of an older template still run."""
-    limit = bounds(deployment)
-    new = revisions.find_new(deployment, replicasets)
+def plan_deployment(deployment: View, replicasets: Sequence[View], *, old_pods_run: bool, now: float) -> DeploymentPlan:
+    """Return the next step of a Deployment. Pure.
+
+    ``replicasets`` are the ReplicaSets that the Deployment owns. ``old_pods_run`` says whether pods of an older
+    template still run.
+    """
+    rollout_bounds = compute_bounds(deployment)
+    new = revisions.find_new_replicaset(deployment, replicasets)
     old = [view for view in replicasets if view is not new]
     collisions = deployment.status.get("collisionCount", 0)
-    status = statuses.status(deployment, limit, new, old, collisions=collisions, now=now)
+    status = statuses.compute_status(deployment, rollout_bounds, new, old, collisions=collisions, now=now)
     if deployment.deleting:
-        return Plan(status=status)
+        return DeploymentPlan(status=status)
     if deployment.spec.get("paused") or is_scaling(deployment, replicasets):
-        scales = rescale(deployment, limit, new, old)
-        gone = _surplus_replicasets(deployment, old) if deployment.spec.get("paused") else []
-        return _scaling_plan(deployment, limit, new, old, scales, gone, status)
-    if not limit.rolling and (first := recreate_old(old)):
-        return _scaling_plan(deployment, limit, new, old, first, [], status)
-    if not limit.rolling and old_pods_run and (new is None or size(new) == 0):
-        return _scaling_plan(deployment, limit, new, old, [], [], status)
+        scales = rescale_replicasets(deployment, rollout_bounds, new, old)
+        to_delete = _surplus_replicasets(deployment, old) if deployment.spec.get("paused") else []
+        return _plan_scaling(deployment, rollout_bounds, new, old, scales, to_delete, status)
+    if not rollout_bounds.rolling and (scale_downs := scale_old_to_zero(old)):
+        return _plan_scaling(deployment, rollout_bounds, new, old, scale_downs, [], status)
+    if not rollout_bounds.rolling and old_pods_run and (new is None or spec_replicas(new) == 0):
+        return _plan_scaling(deployment, rollout_bounds, new, old, [], [], status)
     if new is None:
-        return _creation_plan(deployment, limit, old, status, now)
-    scales = roll_new(limit, new, old) or (roll_old(limit, new, old) if limit.rolling else [])
-    gone = _surplus_replicasets(deployment, old) if statuses.complete(deployment, status) else []
-    return _scaling_plan(deployment, limit, new, old, scales, gone, status)
+        return _plan_creation(deployment, rollout_bounds, old, status, now)
+    scales = scale_new_replicaset(rollout_bounds, new, old) or (
+        scale_down_old_replicasets(rollout_bounds, new, old) if rollout_bounds.rolling else []
+    )
+    to_delete = _surplus_replicasets(deployment, old) if statuses.is_complete(deployment, status) else []
+    return _plan_scaling(deployment, rollout_bounds, new, old, scales, to_delete, status)
 
 
-def _creation_plan(deployment: View, limit: Bounds, old: Sequence[View], status: Object, now: float) -> Plan:
+def _plan_creation(
+    deployment: View, bounds: RolloutBounds, old: Sequence[View], status: Object, now: float
+) -> DeploymentPlan:
     revision = revisions.newest_revision(old) + 1
-    made = new_replicaset(deployment, limit, revision, new_size(limit, total(old), 0))
+    replicaset = build_replicaset(deployment, bounds, revision, new_replicaset_size(bounds, total_replicas(old), 0))
     if statuses.has_deadline(deployment):
-        text = f'Created new replica set "{made["metadata"]["name"]}"'
-        now_true = statuses.condition("Progressing", "True", "NewReplicaSetCreated", text, now)
-        status = {**status, "conditions": statuses.renew(status["conditions"], now_true)}
-    return Plan(create=made, revision=_changed_revision(deployment, str(revision)), status=status)
+        text = f'Created new replica set "{replicaset["metadata"]["name"]}"'
+        progressing = statuses.make_condition("Progressing", "True", "NewReplicaSetCreated", text, now)
+        status = {**status, "conditions": statuses.renew_condition(status["conditions"], progressing)}
+    return DeploymentPlan(create=replicaset, revision=_changed_revision(deployment, str(revision)), status=status)
 
 
-def new_replicaset(deployment: View, limit: Bounds, revision: int, replicas: int) -> Object:
+def build_replicaset(deployment: View, bounds: RolloutBounds, revision: int, replicas: int) -> Object:
     spec = deployment.spec
     template: Object = spec.get("template") or {}
     suffix = revisions.template_hash(template, deployment.status.get("collisionCount", 0))
     metadata = template.get("metadata") or {}
     labels = {**(metadata.get("labels") or {}), revisions.HASH_LABEL: suffix}
-    annotations = revisions.new_annotations(deployment, {}, revision, exists=False)
-    annotations |= _size_annotations(limit)
+    annotations = revisions.build_annotations(deployment, {}, revision, exists=False)
+    annotations |= _size_annotations(bounds)
     selector: Object = spec.get("selector") or {}
-    made_spec: Object = {
+    replicaset_spec: Object = {
         "replicas": replicas,
         "selector": {**selector, "matchLabels": {**(selector.get("matchLabels") or {}), revisions.HASH_LABEL: suffix}},
         "template": {**template, "metadata": {**metadata, "labels": labels}},
     }
     if spec.get("minReadySeconds"):
-        made_spec["minReadySeconds"] = spec["minReadySeconds"]
+        replicaset_spec["minReadySeconds"] = spec["minReadySeconds"]
     return {
         "apiVersion": "apps/v1",
         "kind": "ReplicaSet",
@@ -108,44 +116,46 @@ def new_replicaset(deployment: View, limit: Bounds, revision: int, replicas: int
             "labels": labels,
             "annotations": annotations,
         },
-        "spec": made_spec,
+        "spec": replicaset_spec,
     }
 
 
-def _scaling_plan(
+def _plan_scaling(
     deployment: View,
-    limit: Bounds,
+    bounds: RolloutBounds,
     new: View | None,
     old: Sequence[View],
-    scales: Sequence[Scale],
-    gone: Sequence[View],
+    scales: Sequence[ScaleChange],
+    to_delete: Sequence[View],
     status: Object,
-) -> Plan:
-    changes: dict[str, Change] = {}
+) -> DeploymentPlan:
+    changes: dict[str, ReplicaSetChange] = {}
     revision = ""
     if new is not None:
-        wanted = max(revisions.newest_revision(old) + 1, revisions.revision_of(new))
-        annotations = revisions.new_annotations(deployment, new.annotations, wanted, exists=True)
+        new_revision = max(revisions.newest_revision(old) + 1, revisions.revision_of(new))
+        annotations = revisions.build_annotations(deployment, new.annotations, new_revision, exists=True)
         if annotations != new.annotations:
-            changes[new.name] = Change(new, annotations)
+            changes[new.name] = ReplicaSetChange(new, annotations)
         revision = _changed_revision(deployment, annotations[revisions.REVISION])
         _copy_min_ready(deployment, new, changes)
     for scale in scales:
-        change = changes.setdefault(scale.view.name, Change(scale.view))
+        change = changes.setdefault(scale.view.name, ReplicaSetChange(scale.view))
         change.spec["replicas"] = scale.replicas
-        change.annotations = change.annotations | _size_annotations(limit)
-    made = tuple(changes.values())
-    return Plan(changes=made, scales=tuple(scales), delete=tuple(gone), revision=revision, status=status)
+        change.annotations = change.annotations | _size_annotations(bounds)
+    all_changes = tuple(changes.values())
+    return DeploymentPlan(
+        changes=all_changes, scales=tuple(scales), delete=tuple(to_delete), revision=revision, status=status
+    )
 
 
-def _copy_min_ready(deployment: View, new: View, changes: dict[str, Change]) -> None:
+def _copy_min_ready(deployment: View, new: View, changes: dict[str, ReplicaSetChange]) -> None:
     wanted = deployment.spec.get("minReadySeconds", 0)
     if new.spec.get("minReadySeconds", 0) != wanted:
-        changes.setdefault(new.name, Change(new)).spec["minReadySeconds"] = wanted
+        changes.setdefault(new.name, ReplicaSetChange(new)).spec["minReadySeconds"] = wanted
 
 
-def _size_annotations(limit: Bounds) -> dict[str, str]:
-    return {revisions.DESIRED: str(limit.replicas), revisions.MAXIMUM: str(limit.most)}
+def _size_annotations(bounds: RolloutBounds) -> dict[str, str]:
+    return {revisions.DESIRED: str(bounds.replicas), revisions.MAXIMUM: str(bounds.max_replicas)}
 
 
 def _changed_revision(deployment: View, wanted: str) -> str:
@@ -155,13 +165,13 @@ def _changed_revision(deployment: View, wanted: str) -> str:
 def _surplus_replicasets(deployment: View, old: Sequence[View]) -> list[View]:
     """The oldest ReplicaSets beyond the history limit, if they have no replicas and their status confirms it."""
     limit = deployment.spec.get("revisionHistoryLimit", HISTORY_LIMIT)
-    kept = [view for view in old if not view.deleting]
-    surplus = len(kept) - limit
+    retained = [view for view in old if not view.deleting]
+    surplus = len(retained) - limit
     if surplus <= 0:
         return []
-    return [view for view in sorted(kept, key=revisions.revision_of)[:surplus] if _is_empty(view)]
+    return [view for view in sorted(retained, key=revisions.revision_of)[:surplus] if _is_empty(view)]
 
 
 def _is_empty(view: View) -> bool:
-    seen = view.status.get("observedGeneration", 0)
-    return size(view) == 0 and count(view, "replicas") == 0 and view.generation <= seen
+    observed_generation = view.status.get("observedGeneration", 0)
+    return spec_replicas(view) == 0 and status_count(view, "replicas") == 0 and view.generation <= observed_generation

@@ -16,12 +16,12 @@ DESIRED = "deployment.kubernetes.io/desired-replicas"
 MAXIMUM = "deployment.kubernetes.io/max-replicas"
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 ROLLBACK_TO = "deprecated.deployment.rollback.to"
-_OWN = frozenset((REVISION, REVISION_HISTORY, DESIRED, MAXIMUM, LAST_APPLIED, ROLLBACK_TO))
+_UNCOPIED_ANNOTATIONS = frozenset((REVISION, REVISION_HISTORY, DESIRED, MAXIMUM, LAST_APPLIED, ROLLBACK_TO))
 """Annotations that are not copied from the Deployment to its ReplicaSets."""
 MAX_HISTORY_CHARACTERS = 2000
-_LETTERS = "bcdfghjklmnpqrstvwxz2456789"
+_SAFE_CHARACTERS = "bcdfghjklmnpqrstvwxz2456789"
 """Characters that cannot form words, as in apimachinery's ``rand`` package."""
-_canonical = msgspec.json.Encoder(order="deterministic").encode
+_encode_canonical = msgspec.json.Encoder(order="deterministic").encode
 
 
 def fnv32a(data: bytes, value: int = 0x811C9DC5) -> int:
@@ -32,28 +32,28 @@ def fnv32a(data: bytes, value: int = 0x811C9DC5) -> int:
 
 def template_hash(template: Object, collisions: int) -> str:
     """The name suffix of the template's ReplicaSet: the same for equal templates with equal ``collisions``."""
-    value = fnv32a(_canonical(template))
+    value = fnv32a(_encode_canonical(template))
     if collisions:
         value = fnv32a(collisions.to_bytes(4, "little"), value)
-    return "".join(_LETTERS[ord(digit) % len(_LETTERS)] for digit in str(value))
+    return "".join(_SAFE_CHARACTERS[ord(digit) % len(_SAFE_CHARACTERS)] for digit in str(value))
 
 
-def without_hash(template: Object) -> Object:
+def strip_hash_label(template: Object) -> Object:
     """The template without the label ``pod-template-hash``."""
     metadata = template.get("metadata") or {}
     labels = metadata.get("labels") or {}
     if HASH_LABEL not in labels:
         return template
-    kept = {name: value for name, value in labels.items() if name != HASH_LABEL}
+    other_labels = {name: value for name, value in labels.items() if name != HASH_LABEL}
     metadata = {name: value for name, value in metadata.items() if name != "labels"}
-    return {**template, "metadata": {**metadata, "labels": kept} if kept else metadata}
+    return {**template, "metadata": {**metadata, "labels": other_labels} if other_labels else metadata}
 
 
-def same_template(one: Object, other: Object) -> bool:
-    return _plain(without_hash(one)) == _plain(without_hash(other))
+def is_same_template(first: Object, second: Object) -> bool:
+    return _normalize_template(strip_hash_label(first)) == _normalize_template(strip_hash_label(second))
 
 
-def _plain(template: Object) -> Object:
+def _normalize_template(template: Object) -> Object:
     metadata = {name: value for name, value in (template.get("metadata") or {}).items() if value}
     return {"metadata": metadata, "spec": template.get("spec") or {}}
 
@@ -69,33 +69,35 @@ def newest_revision(replicasets: Iterable[View]) -> int:
     return max((revision_of(view) for view in replicasets), default=0)
 
 
-def by_age(replicasets: Iterable[View]) -> list[View]:
+def sort_by_age(replicasets: Iterable[View]) -> list[View]:
     """Oldest first, then by name."""
     return sorted(replicasets, key=lambda view: (view.meta.creationTimestamp or "", view.name))
 
 
-def find_new(deployment: View, replicasets: Sequence[View]) -> View | None:
+def find_new_replicaset(deployment: View, replicasets: Sequence[View]) -> View | None:
     """The ReplicaSet with the Deployment's template; of several the oldest, as kube-controller-manager chooses."""
     template = deployment.spec.get("template") or {}
-    for view in by_age(replicasets):
-        if same_template(view.spec.get("template") or {}, template):
+    for view in sort_by_age(replicasets):
+        if is_same_template(view.spec.get("template") or {}, template):
             return view
     return None
 
 
-def new_annotations(deployment: View, held: Mapping[str, str], revision: int, *, exists: bool) -> dict[str, str]:
+def build_annotations(deployment: View, current: Mapping[str, str], revision: int, *, exists: bool) -> dict[str, str]:
     """The annotations of the new ReplicaSet: the Deployment's own, its revision, and its former revisions."""
-    annotations = dict(held)
-    annotations.update({name: value for name, value in deployment.annotations.items() if name not in _OWN})
-    previous = held.get(REVISION, "")
+    annotations = dict(current)
+    annotations.update(
+        {name: value for name, value in deployment.annotations.items() if name not in _UNCOPIED_ANNOTATIONS}
+    )
+    previous = current.get(REVISION, "")
     if revision > (int(previous) if previous.isdigit() else 0):
         annotations[REVISION] = str(revision)
         if exists and previous:
-            annotations[REVISION_HISTORY] = _extended(held.get(REVISION_HISTORY, ""), previous)
+            annotations[REVISION_HISTORY] = _append_to_history(current.get(REVISION_HISTORY, ""), previous)
     return annotations
 
 
-def _extended(history: str, revision: str) -> str:
+def _append_to_history(history: str, revision: str) -> str:
     entries = [entry for entry in history.split(",") if entry]
     entries.append(revision)
     while len(",".join(entries)) > MAX_HISTORY_CHARACTERS:

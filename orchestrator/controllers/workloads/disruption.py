@@ -25,21 +25,21 @@ from orchestrator.client.kinds import (
     Kind,
 )
 from orchestrator.client.requests import update_status
-from orchestrator.client.subscription import KeysUnless
+from orchestrator.client.subscription import KeysUnlessIdle
 from orchestrator.client.view import View
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.controllers.machinery.keys import Watched, own_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, refusals, requeue_after, retry
-from orchestrator.controllers.machinery.pods import pod
-from orchestrator.controllers.workloads.rollout import share
+from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.machinery.pods import get_pod_info
+from orchestrator.controllers.workloads.rollout import resolve_int_or_percent
 
 DELETION_SECONDS = 120.0
 """If an evicted pod is not deleted within this time, it counts as healthy again."""
-Scale = Callable[[View], tuple[str, int] | None]
+ScaleLookup = Callable[[View], tuple[str, int] | None]
 """Returns uid and size of the workload that controls a pod; None for a pod without such a workload."""
 
 
-class Plan(msgspec.Struct, frozen=True):
+class DisruptionPlan(msgspec.Struct, frozen=True):
     status: Object
     again_seconds: float | None
 
@@ -48,111 +48,113 @@ def selector_of(view: View) -> Selector:
     return from_label_selector(view.spec.get("selector"))
 
 
-def plan(budget: View, pods: Sequence[View], scale: Scale, now: float) -> Plan:
+def plan_budget_status(budget: View, pods: Sequence[View], find_scale: ScaleLookup, now: float) -> DisruptionPlan:
     try:
-        expected, desired = _numbers(budget.spec, pods, scale)
+        expected, desired = _count_expected_and_desired(budget.spec, pods, find_scale)
     except LookupError as missing:
-        return Plan(_failed(budget, str(missing), now), None)
-    disrupted, again = _disrupted(budget, pods, now)
-    healthy = sum(1 for view in pods if pod(view).ready and not view.deleting and view.name not in disrupted)
+        return DisruptionPlan(_sync_failed_status(budget, str(missing), now), None)
+    disrupted, requeue_seconds = _prune_disrupted_pods(budget, pods, now)
+    healthy = sum(1 for view in pods if get_pod_info(view).ready and not view.deleting and view.name not in disrupted)
     allowed = max(0, healthy - desired) if expected > 0 else 0
     reason = "SufficientPods" if allowed > 0 else "InsufficientPods"
-    made = conditions.make("DisruptionAllowed", allowed > 0, reason, "", now)
-    made["observedGeneration"] = budget.generation
+    condition = conditions.make("DisruptionAllowed", allowed > 0, reason, "", now)
+    condition["observedGeneration"] = budget.generation
     status: Object = {
         "observedGeneration": budget.generation,
         "disruptionsAllowed": allowed,
         "currentHealthy": healthy,
         "desiredHealthy": desired,
         "expectedPods": expected,
-        "conditions": conditions.put(budget.status.get("conditions") or [], made),
+        "conditions": conditions.put(budget.status.get("conditions") or [], condition),
     }
     if disrupted:
         status["disruptedPods"] = disrupted
-    return Plan(status, again)
+    return DisruptionPlan(status, requeue_seconds)
 
 
-def _numbers(spec: Object, pods: Sequence[View], scale: Scale) -> tuple[int, int]:
+def _count_expected_and_desired(spec: Object, pods: Sequence[View], find_scale: ScaleLookup) -> tuple[int, int]:
     """The expected number of pods, and how many of them must stay healthy."""
-    least, most = spec.get("minAvailable"), spec.get("maxUnavailable")
-    if most is not None:
-        expected = _expected(pods, scale)
-        return expected, max(0, expected - share(most, expected, up=True))
-    if isinstance(least, str):
-        expected = _expected(pods, scale)
-        return expected, share(least, expected, up=True)
-    return len(pods), int(least or 0)
+    min_available, max_unavailable = spec.get("minAvailable"), spec.get("maxUnavailable")
+    if max_unavailable is not None:
+        expected = _count_expected_pods(pods, find_scale)
+        return expected, max(0, expected - resolve_int_or_percent(max_unavailable, expected, round_up=True))
+    if isinstance(min_available, str):
+        expected = _count_expected_pods(pods, find_scale)
+        return expected, resolve_int_or_percent(min_available, expected, round_up=True)
+    return len(pods), int(min_available or 0)
 
 
-def _expected(pods: Sequence[View], scale: Scale) -> int:
+def _count_expected_pods(pods: Sequence[View], find_scale: ScaleLookup) -> int:
     sizes: dict[str, int] = {}
     for view in pods:
-        found = scale(view)
-        if found is None:
+        workload = find_scale(view)
+        if workload is None:
             raise LookupError(f"found no controller ref for pod {view.name!r}")
-        sizes[found[0]] = found[1]
+        sizes[workload[0]] = workload[1]
     return sum(sizes.values())
 
 
-def _disrupted(budget: View, pods: Sequence[View], now: float) -> tuple[dict[str, str], float | None]:
-    there = {view.name: view for view in pods}
-    kept: dict[str, str] = {}
-    again: float | None = None
-    for name, moment in (budget.status.get("disruptedPods") or {}).items():
-        view, left = there.get(name), parse_time(moment) + DELETION_SECONDS - now
-        if view is None or view.deleting or left <= 0:
+def _prune_disrupted_pods(budget: View, pods: Sequence[View], now: float) -> tuple[dict[str, str], float | None]:
+    pods_by_name = {view.name: view for view in pods}
+    disrupted: dict[str, str] = {}
+    requeue_seconds: float | None = None
+    for name, timestamp in (budget.status.get("disruptedPods") or {}).items():
+        view, remaining = pods_by_name.get(name), parse_time(timestamp) + DELETION_SECONDS - now
+        if view is None or view.deleting or remaining <= 0:
             continue
-        kept[name] = moment
-        again = left if again is None else min(again, left)
-    return kept, again
+        disrupted[name] = timestamp
+        requeue_seconds = remaining if requeue_seconds is None else min(requeue_seconds, remaining)
+    return disrupted, requeue_seconds
 
 
-def _failed(budget: View, message: str, now: float) -> Object:
-    made = conditions.make("DisruptionAllowed", False, "SyncFailed", message, now)
-    made["observedGeneration"] = budget.generation
-    held = {"currentHealthy": 0, "desiredHealthy": 0, "expectedPods": 0, **budget.status}
-    listed = conditions.put(budget.status.get("conditions") or [], made)
-    return {**held, "disruptionsAllowed": 0, "observedGeneration": budget.generation, "conditions": listed}
+def _sync_failed_status(budget: View, message: str, now: float) -> Object:
+    condition = conditions.make("DisruptionAllowed", False, "SyncFailed", message, now)
+    condition["observedGeneration"] = budget.generation
+    status = {"currentHealthy": 0, "desiredHealthy": 0, "expectedPods": 0, **budget.status}
+    new_conditions = conditions.put(budget.status.get("conditions") or [], condition)
+    return {**status, "disruptionsAllowed": 0, "observedGeneration": budget.generation, "conditions": new_conditions}
 
 
-class Disruption(Controller, kind=PODDISRUPTIONBUDGETS):
+class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
     """Keeps the status of disruption budgets up to date."""
 
     def watches(self) -> list[Watched]:
         return [
-            Watched(PODDISRUPTIONBUDGETS, own_keys, {"namespace": _namespace}),
-            Watched(PODS, KeysUnless(self._no_budgets, self._pod_keys)),
+            Watched(PODDISRUPTIONBUDGETS, own_keys, {"namespace": _index_by_namespace}),
+            Watched(PODS, KeysUnlessIdle(self._has_no_budgets, self._pod_keys)),
         ]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
         return {kind: {} for kind in (DEPLOYMENTS, REPLICASETS, REPLICATIONCONTROLLERS, STATEFULSETS)}
 
-    def _no_budgets(self) -> bool:
+    def _has_no_budgets(self) -> bool:
         return self.cache(PODDISRUPTIONBUDGETS).empty("namespace")
 
     def _pod_keys(self, old: View | None, new: View | None) -> Iterable[str]:
         budgets = self.cache(PODDISRUPTIONBUDGETS)
         view = new or old
-        if view is None or not budgets.count("namespace", view.namespace) or not _matters(old, new):
+        if view is None or not budgets.count("namespace", view.namespace) or not _affects_budget(old, new):
             return ()
         return [
             budget.key
             for budget in budgets.by_index("namespace", view.namespace)
-            if any(budget.facts(selector_of).matches(held.labels) for held in (old, new) if held is not None)
+            if any(
+                budget.facts(selector_of).matches(pod_view.labels) for pod_view in (old, new) if pod_view is not None
+            )
         ]
 
-    def _scale(self, view: View) -> tuple[str, int] | None:
+    def _find_workload_scale(self, view: View) -> tuple[str, int] | None:
         owner = view.owner
         if owner is None:
             return None
         for kind in (REPLICASETS, STATEFULSETS, REPLICATIONCONTROLLERS, DEPLOYMENTS):
             if owner.kind != kind.kind:
                 continue
-            held = self.cache(kind).get(view.namespace, owner.name)
-            if held is None or held.uid != owner.uid:
+            workload = self.cache(kind).get(view.namespace, owner.name)
+            if workload is None or workload.uid != owner.uid:
                 return None
-            parent = self._scale(held) if kind == REPLICASETS else None
-            return parent or (held.uid, held.spec.get("replicas", 1))
+            parent = self._find_workload_scale(workload) if kind == REPLICASETS else None
+            return parent or (workload.uid, workload.spec.get("replicas", 1))
         return None
 
     async def reconcile(self, key: str) -> Outcome:
@@ -160,24 +162,24 @@ class Disruption(Controller, kind=PODDISRUPTIONBUDGETS):
         if budget is None:
             return DONE
         selector = budget.facts(selector_of)
-        pods = [view for view in self.cache(PODS).select(selector, budget.namespace) if not pod(view).finished]
-        planned = plan(budget, pods, self._scale, self.now())
+        pods = [view for view in self.cache(PODS).select(selector, budget.namespace) if not get_pod_info(view).finished]
+        planned = plan_budget_status(budget, pods, self._find_workload_scale, self.now())
         if planned.status != budget.status:
             writes = [update_status(PODDISRUPTIONBUDGETS, budget, planned.status)]
-            refused = refusals(await self.write(key, PODDISRUPTIONBUDGETS, writes))
-            if refused and refused[0][1] != "NotFound":
-                return retry(refused[0][2])
+            errors = list_failed_writes(await self.write(key, PODDISRUPTIONBUDGETS, writes))
+            if errors and errors[0][1] != "NotFound":
+                return retry(errors[0][2])
         return requeue_after(planned.again_seconds) if planned.again_seconds is not None else DONE
 
 
-def _namespace(view: View) -> Iterable[str]:
+def _index_by_namespace(view: View) -> Iterable[str]:
     return (view.namespace,)
 
 
-def _matters(old: View | None, new: View | None) -> bool:
+def _affects_budget(old: View | None, new: View | None) -> bool:
     if old is None or new is None:
         return True
-    before, after = pod(old), pod(new)
+    before, after = get_pod_info(old), get_pod_info(new)
     return (
         before.ready != after.ready
         or before.finished != after.finished

@@ -1,7 +1,7 @@
 """ReplicaSet: keeps ``spec.replicas`` active pods that match the selector.
 
-Missing pods are created in batches; surplus ones are deleted in the order of ``victims``. Matching orphans are adopted,
-owned pods that no longer match are released.
+Missing pods are created in batches; surplus ones are deleted in the order of ``choose_pods_to_delete``. Matching
+orphans are adopted, owned pods that no longer match are released.
 """
 
 from __future__ import annotations
@@ -15,23 +15,23 @@ from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
 from orchestrator.client.kinds import PODS, REPLICASETS
-from orchestrator.client.protocol import Request, Response, Want
+from orchestrator.client.protocol import Request, Response, ResponseDetail
 from orchestrator.client.requests import create, delete, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.machinery.controller import Controller
 from orchestrator.controllers.machinery.keys import Watched, own_keys, workload_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, refusals, requeue_after, retry
+from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.machinery.ownership import (
-    Claim,
-    adopt_request,
-    claim,
-    controller_reference,
-    release_request,
+    OwnershipClaim,
+    build_adopt_request,
+    build_controller_reference,
+    build_release_request,
+    claim_objects,
     still_exists,
 )
-from orchestrator.controllers.machinery.pods import ORPHANS, Pod, available, orphans, pod
-from orchestrator.controllers.workloads.template import replica_bytes
-from orchestrator.controllers.workloads.victims import victims
+from orchestrator.controllers.machinery.pods import ORPHANS, PodInfo, get_pod_info, index_orphans, is_pod_available
+from orchestrator.controllers.workloads.template import encode_replica
+from orchestrator.controllers.workloads.victims import choose_pods_to_delete
 
 BURST_REPLICAS = 500
 """The most pods created or deleted in one batch; the next batch waits until the cache contains this one."""
@@ -44,113 +44,125 @@ STATUS_SECONDS = 0.05
 NAMESPACE_TERMINATING = "being terminated"
 
 
-Related = Callable[[], Iterable[View]]
+RelatedPods = Callable[[], Iterable[View]]
 
 
-class ReplicaFacts(msgspec.Struct, frozen=True):
+class ReplicaSetInfo(msgspec.Struct, frozen=True):
     selector: Selector
     replicas: int
     min_ready_seconds: int
 
 
-class Plan(msgspec.Struct, frozen=True):
+class ReplicaSetPlan(msgspec.Struct, frozen=True):
     """The writes that a ReplicaSet needs, and its status."""
 
     create: int
     delete: list[View]
-    claim: Claim
+    claim: OwnershipClaim
     status: Object
     again_seconds: float | None
     """Seconds until the next ready pod becomes available."""
 
 
-def facts(view: View) -> ReplicaFacts:
+def read_replicaset_info(view: View) -> ReplicaSetInfo:
     """Read the spec of a ReplicaSet, or of a ReplicationController, whose selector is a plain map."""
     spec = view.spec
     selector = spec.get("selector") or {}
     if not ("matchLabels" in selector or "matchExpressions" in selector):
         selector = {"matchLabels": selector}
-    return ReplicaFacts(from_label_selector(selector), spec.get("replicas", 1), spec.get("minReadySeconds", 0))
+    return ReplicaSetInfo(from_label_selector(selector), spec.get("replicas", 1), spec.get("minReadySeconds", 0))
 
 
-def _selector(view: View) -> Selector:
-    return view.facts(facts).selector
+def _read_selector(view: View) -> Selector:
+    return view.facts(read_replicaset_info).selector
 
 
-def plan(owner: View, owned: Iterable[View], orphaned: Iterable[View], related: Related, now: float) -> Plan:
-    """Pure. ``owned``: the owner's pods; ``related``: pods of all ReplicaSets with the same controller."""
-    wanted = owner.facts(facts)
-    claimed = claim(owner, wanted.selector, owned, orphaned)
+def plan_replicaset(
+    owner: View, owned: Iterable[View], orphaned: Iterable[View], related: RelatedPods, now: float
+) -> ReplicaSetPlan:
+    """Return the writes that a ReplicaSet needs, and its status. Pure.
+
+    ``owned`` are the owner's pods. ``related`` returns the pods of all ReplicaSets with the same controller.
+    """
+    wanted = owner.facts(read_replicaset_info)
+    claimed = claim_objects(owner, wanted.selector, owned, orphaned)
     alive: list[View] = []
-    held: list[Pod] = []
+    pod_infos: list[PodInfo] = []
     terminating: list[View] = []
     for view in claimed.mine:
-        one = pod(view)
-        if one.finished:
+        pod_info = get_pod_info(view)
+        if pod_info.finished:
             continue
         if view.deleting:
             terminating.append(view)
         else:
             alive.append(view)
-            held.append(one)
-    adopting = [view for view in claimed.adopt if not pod(view).finished]
+            pod_infos.append(pod_info)
+    adopting = [view for view in claimed.adopt if not get_pod_info(view).finished]
     difference = len(alive) + len(adopting) - wanted.replicas
-    gone: list[View] = []
+    to_delete: list[View] = []
     if difference > 0 and not owner.deleting:
-        gone = victims(alive, related(), min(difference, BURST_REPLICAS), now)
+        to_delete = choose_pods_to_delete(alive, related(), min(difference, BURST_REPLICAS), now)
     missing = min(-difference, BURST_REPLICAS) if difference < 0 and not owner.deleting else 0
-    status, again = _status(owner, wanted, alive, held, len(terminating), now)
-    kept = msgspec.structs.replace(claimed, adopt=adopting)
-    return Plan(missing, gone, kept, status, again)
+    status, requeue_seconds = _compute_status(owner, wanted, alive, pod_infos, len(terminating), now)
+    final_claim = msgspec.structs.replace(claimed, adopt=adopting)
+    return ReplicaSetPlan(missing, to_delete, final_claim, status, requeue_seconds)
 
 
-def _status(
-    owner: View, wanted: ReplicaFacts, alive: Sequence[View], held: Sequence[Pod], terminating: int, now: float
+def _compute_status(
+    owner: View,
+    wanted: ReplicaSetInfo,
+    alive: Sequence[View],
+    pod_infos: Sequence[PodInfo],
+    terminating: int,
+    now: float,
 ) -> tuple[Object, float | None]:
     labels = ((owner.spec.get("template") or {}).get("metadata") or {}).get("labels") or {}
     ready = available_count = labeled = 0
-    again: float | None = None
-    last: dict[str, str] | None = None
+    requeue_seconds: float | None = None
+    last_labels: dict[str, str] | None = None
     matches = False
-    for view, one in zip(alive, held, strict=True):
-        if view.meta.labels is not last or last is None:  # pods of one template share their labels
-            last = view.meta.labels
+    for view, pod_info in zip(alive, pod_infos, strict=True):
+        if view.meta.labels is not last_labels or last_labels is None:  # pods of one template share their labels
+            last_labels = view.meta.labels
             matches = labels.items() <= view.labels.items()
         if matches:
             labeled += 1
-        if not one.ready:
+        if not pod_info.ready:
             continue
         ready += 1
-        if not wanted.min_ready_seconds or available(one, wanted.min_ready_seconds, now):
+        if not wanted.min_ready_seconds or is_pod_available(pod_info, wanted.min_ready_seconds, now):
             available_count += 1
         else:
-            left = one.ready_since + wanted.min_ready_seconds - now
-            again = left if again is None else min(again, left)
+            remaining = pod_info.ready_since + wanted.min_ready_seconds - now
+            requeue_seconds = remaining if requeue_seconds is None else min(requeue_seconds, remaining)
     counts = {"fullyLabeledReplicas": labeled, "readyReplicas": ready, "availableReplicas": available_count}
     status: Object = {"replicas": len(alive), **{name: count for name, count in counts.items() if count}}
     if owner.rest.get("kind") == REPLICASETS.kind:
         status["terminatingReplicas"] = terminating
     status["observedGeneration"] = owner.generation
-    held_conditions = owner.status.get("conditions")
-    if held_conditions:
-        status["conditions"] = held_conditions
-    return status, again
+    existing_conditions = owner.status.get("conditions")
+    if existing_conditions:
+        status["conditions"] = existing_conditions
+    return status, requeue_seconds
 
 
-def with_failure(status: Object, failure: tuple[str, str] | None, now: float) -> Object:
+def set_failure_condition(status: Object, failure: tuple[str, str] | None, now: float) -> Object:
     """The status with the condition ReplicaFailure (reason, message), or without it."""
-    held = status.get("conditions") or []
+    existing = status.get("conditions") or []
     if failure is None:
-        rest = conditions.drop(held, "ReplicaFailure")
-    elif (found := conditions.find(held, "ReplicaFailure")) is not None and found.get("reason") == failure[0]:
-        rest = list(held)  # the message contains a random pod name: updating it would cause endless writes
+        new_conditions = conditions.drop(existing, "ReplicaFailure")
+    elif (current := conditions.find(existing, "ReplicaFailure")) is not None and current.get("reason") == failure[0]:
+        new_conditions = list(
+            existing
+        )  # the message contains a random pod name: updating it would cause endless writes
     else:
-        rest = conditions.put(held, conditions.make("ReplicaFailure", True, failure[0], failure[1], now))
+        new_conditions = conditions.put(existing, conditions.make("ReplicaFailure", True, failure[0], failure[1], now))
     changed = {name: value for name, value in status.items() if name != "conditions"}
-    return {**changed, "conditions": rest} if rest else changed
+    return {**changed, "conditions": new_conditions} if new_conditions else changed
 
 
-class ReplicaSets(Controller, kind=REPLICASETS):
+class ReplicaSetController(Controller, kind=REPLICASETS):
     """Creates and deletes the pods of ReplicaSets."""
 
     workers: ClassVar[int] = 16
@@ -163,7 +175,9 @@ class ReplicaSets(Controller, kind=REPLICASETS):
     def watches(self) -> list[Watched]:
         return [
             Watched(self.kind, own_keys),
-            Watched(PODS, workload_keys(self.kind, lambda: self.cache(self.kind), _selector), {ORPHANS: orphans}),
+            Watched(
+                PODS, workload_keys(self.kind, lambda: self.cache(self.kind), _read_selector), {ORPHANS: index_orphans}
+            ),
         ]
 
     async def reconcile(self, key: str) -> Outcome:
@@ -173,7 +187,7 @@ class ReplicaSets(Controller, kind=REPLICASETS):
             return DONE
         now = self.now()
         pods = self.cache(PODS)
-        planned = plan(
+        planned = plan_replicaset(
             owner,
             pods.by_owner(owner.uid),
             pods.by_index(ORPHANS, owner.namespace),
@@ -182,85 +196,85 @@ class ReplicaSets(Controller, kind=REPLICASETS):
         )
         if planned.claim.adopt and not await still_exists(self.client, self.kind, owner):
             return retry(f"{key} is being deleted: nothing is adopted")
-        failure = await self._manage(key, owner, planned)
+        failure = await self._manage_replicas(key, owner, planned)
         return await self._write_status(key, owner, planned, failure, now)
 
     def _related_pods(self, owner: View) -> list[View]:
         """The pods of all ReplicaSets with the same controller."""
         parent = owner.owner
-        sisters = self.cache(self.kind).by_owner(parent.uid) if parent is not None else [owner]
-        return [view for sister in sisters for view in self.cache(PODS).by_owner(sister.uid)]
+        siblings = self.cache(self.kind).by_owner(parent.uid) if parent is not None else [owner]
+        return [view for sibling in siblings for view in self.cache(PODS).by_owner(sibling.uid)]
 
-    async def _manage(self, key: str, owner: View, planned: Plan) -> tuple[str, str] | None:
+    async def _manage_replicas(self, key: str, owner: View, planned: ReplicaSetPlan) -> tuple[str, str] | None:
         """Execute the plan. Returns reason and message of the first refused create or delete."""
-        reference = controller_reference(owner)
+        reference = build_controller_reference(owner)
         count = planned.create if not self.queue.failures(key) else min(planned.create, PROBE_REPLICAS)
         creates: list[Request] = []
         if count:
-            body = replica_bytes(owner.spec.get("template") or {}, owner.namespace, reference, _generate(owner))
+            body = encode_replica(owner.spec.get("template") or {}, owner.namespace, reference, _pod_name_prefix(owner))
             named = min(count, NAMED_REPLICAS)
             creates = [create(PODS, body, owner.namespace)] * named
-            creates += [create(PODS, body, owner.namespace, want=Want.REVISION)] * (count - named)
+            creates += [create(PODS, body, owner.namespace, want=ResponseDetail.REVISION)] * (count - named)
         deletes = [delete(PODS, view.name, view.namespace, uid=view.uid) for view in planned.delete]
-        claims = [adopt_request(PODS, view, reference) for view in planned.claim.adopt]
-        claims += [release_request(PODS, view, owner.uid) for view in planned.claim.release]
+        claims = [build_adopt_request(PODS, view, reference) for view in planned.claim.adopt]
+        claims += [build_release_request(PODS, view, owner.uid) for view in planned.claim.release]
         if not (creates or deletes or claims):
             return None
         responses = await self.write(key, PODS, [*creates, *deletes, *claims])
         return self._record_events(owner, planned, responses, len(creates))
 
     def _record_events(
-        self, owner: View, planned: Plan, responses: list[Response], created: int
+        self, owner: View, planned: ReplicaSetPlan, responses: list[Response], created: int
     ) -> tuple[str, str] | None:
-        """Record Events about the writes. Returns reason and message of the first refusal."""
-        first: tuple[str, str] | None = None
-        refused = refusals(responses)
-        bad = {position for position, _, _ in refused}
-        for position, reason, message in refused:
+        """Record Events about the writes. Returns reason and message of the first error."""
+        first_error: tuple[str, str] | None = None
+        errors = list_failed_writes(responses)
+        failed_positions = {position for position, _, _ in errors}
+        for position, reason, message in errors:
             if position < created:
                 if NAMESPACE_TERMINATING in message:
                     continue
-                first = first or ("FailedCreate", message)
+                first_error = first_error or ("FailedCreate", message)
                 self.event(self.kind, owner, "FailedCreate", f"Error creating: {message}", warning=True)
             elif position < created + len(planned.delete) and reason != "NotFound":
                 name = planned.delete[position - created].name
-                first = first or ("FailedDelete", message)
+                first_error = first_error or ("FailedDelete", message)
                 self.event(self.kind, owner, "FailedDelete", f"Error deleting: {name}: {message}", warning=True)
         for position in range(created):
-            held = responses[position].object
-            if position not in bad and held is not None:
-                name = held.decode_metadata()["name"]
+            created_pod = responses[position].object
+            if position not in failed_positions and created_pod is not None:
+                name = created_pod.decode_metadata()["name"]
                 self.event(self.kind, owner, "SuccessfulCreate", f"Created pod: {name}")
         for position, view in enumerate(planned.delete[:NAMED_REPLICAS], created):
-            if position not in bad:
+            if position not in failed_positions:
                 self.event(self.kind, owner, "SuccessfulDelete", f"Deleted pod: {view.name}")
-        return first
+        return first_error
 
     async def _write_status(
-        self, key: str, owner: View, planned: Plan, failure: tuple[str, str] | None, now: float
+        self, key: str, owner: View, planned: ReplicaSetPlan, failure: tuple[str, str] | None, now: float
     ) -> Outcome:
         status = planned.status
         if failure is not None or not planned.create:
-            status = with_failure(status, failure, now)
+            status = set_failure_condition(status, failure, now)
         if status != owner.status and self.cache(self.kind).get_key(key) is owner:
-            left = self._written_at.get(key, 0.0) + STATUS_SECONDS - now
-            if left > 0 and failure is None and not _complete(status, owner):
-                return requeue_after(left)
+            remaining = self._written_at.get(key, 0.0) + STATUS_SECONDS - now
+            if remaining > 0 and failure is None and not _is_complete(status, owner):
+                return requeue_after(remaining)
             self._written_at[key] = now
             responses = await self.write(key, self.kind, [update_status(self.kind, owner, status)])
             # On a conflict the owner has changed, which triggers another reconcile: no back-off is needed.
-            if refusals(responses) and responses[0].code not in (404, 409):
-                return retry(refusals(responses)[0][2])
+            if list_failed_writes(responses) and responses[0].code not in (404, 409):
+                return retry(list_failed_writes(responses)[0][2])
         if failure is not None:
             return retry(failure[1])
         return requeue_after(planned.again_seconds) if planned.again_seconds is not None else DONE
 
 
-def _generate(owner: View) -> str:
+def _pod_name_prefix(owner: View) -> str:
     return f"{owner.name}-"
 
 
-def _complete(status: Object, owner: View) -> bool:
+def _is_complete(status: Object, owner: View) -> bool:
     """Whether all replicas exist and are available, so that no further status change is expected."""
     wanted = owner.spec.get("replicas", 1)
     return bool(status["replicas"] == wanted == status.get("availableReplicas", 0))

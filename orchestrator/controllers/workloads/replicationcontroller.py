@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from orchestrator.client.kinds import REPLICATIONCONTROLLERS
-from orchestrator.controllers.workloads.replicaset import ReplicaSets
+from orchestrator.controllers.workloads.replicaset import ReplicaSetController
 
 
-class ReplicationControllers(ReplicaSets, kind=REPLICATIONCONTROLLERS):
+class ReplicationManager(ReplicaSetController, kind=REPLICATIONCONTROLLERS):
     """Creates and deletes the pods of ReplicationControllers."""

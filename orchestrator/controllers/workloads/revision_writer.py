@@ -12,60 +12,62 @@ from orchestrator.apimachinery.selectors import Selector
 from orchestrator.client.kinds import CONTROLLERREVISIONS
 from orchestrator.client.view import View
 from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.outcome import refusals
-from orchestrator.controllers.machinery.ownership import adopt_request, claim, controller_reference
+from orchestrator.controllers.machinery.outcome import list_failed_writes
+from orchestrator.controllers.machinery.ownership import build_adopt_request, build_controller_reference, claim_objects
 from orchestrator.controllers.machinery.pods import ORPHANS
 from orchestrator.controllers.workloads import controller_revisions as histories
 
-COLLISIONS_PER_LOOK = 8
+MAX_COLLISIONS_PER_RECONCILE = 8
 """The most names that one reconcile tries for a new ControllerRevision."""
 
 
 class SyncedHistory(msgspec.Struct, frozen=True):
     """The ControllerRevisions after the write, and the number of name collisions."""
 
-    history: histories.History
+    history: histories.RevisionHistory
     collisions: int
 
-    def object(self, name: str) -> Object | None:
+    def find_revision(self, name: str) -> Object | None:
         """The revision of this name."""
-        made = self.history.create
-        if made is not None and made["metadata"]["name"] == name:
-            return made
+        created = self.history.create
+        if created is not None and created["metadata"]["name"] == name:
+            return created
         return next((view.rest for view in self.history.held if view.name == name), None)
 
 
 async def sync_history(controller: Controller, key: str, owner: View, selector: Selector) -> SyncedHistory:
     """Create or renumber the revision of the owner's template. A taken name counts as a hash collision."""
     cache = controller.cache(CONTROLLERREVISIONS)
-    claimed = claim(owner, selector, cache.by_owner(owner.uid), cache.by_index(ORPHANS, owner.namespace))
-    reference = controller_reference(owner)
+    claimed = claim_objects(owner, selector, cache.by_owner(owner.uid), cache.by_index(ORPHANS, owner.namespace))
+    reference = build_controller_reference(owner)
     collisions: int = owner.status.get("collisionCount", 0)
     if claimed.adopt:
-        adopted = [adopt_request(CONTROLLERREVISIONS, view, reference) for view in claimed.adopt]
+        adopted = [build_adopt_request(CONTROLLERREVISIONS, view, reference) for view in claimed.adopt]
         await controller.write(key, CONTROLLERREVISIONS, adopted)
     revisions = [*claimed.mine, *claimed.adopt]
-    for _ in range(COLLISIONS_PER_LOOK):
-        planned = histories.history(owner, revisions, reference, collisions)
-        requests = planned.requests(owner.namespace)
+    for _ in range(MAX_COLLISIONS_PER_RECONCILE):
+        planned = histories.plan_history(owner, revisions, reference, collisions)
+        requests = planned.build_requests(owner.namespace)
         if not requests:
             return SyncedHistory(planned, collisions)
-        refused = refusals(await controller.write(key, CONTROLLERREVISIONS, requests))
-        if not refused:
+        errors = list_failed_writes(await controller.write(key, CONTROLLERREVISIONS, requests))
+        if not errors:
             return SyncedHistory(planned, collisions)
-        _, reason, message = refused[0]
+        _, reason, message = errors[0]
         if reason != "AlreadyExists" or planned.create is None:
             raise StatusError({"message": message, "reason": reason, "code": 500})
         live = await controller.client.get(CONTROLLERREVISIONS, planned.name, owner.namespace)
-        if histories.is_ours(live, planned.create):
+        if histories.is_same_revision(live, planned.create):
             return SyncedHistory(planned, collisions)
         collisions += 1
     raise StatusError({"message": f"no free name for a revision of {key}", "reason": "AlreadyExists", "code": 409})
 
 
-async def truncate(controller: Controller, key: str, owner: View, synced: SyncedHistory, living: Iterable[str]) -> None:
+async def truncate_history(
+    controller: Controller, key: str, owner: View, synced: SyncedHistory, live_revisions: Iterable[str]
+) -> None:
     """Delete the oldest revisions that no pod has, beyond the owner's ``revisionHistoryLimit``."""
     limit: int = owner.spec.get("revisionHistoryLimit", histories.DEFAULT_LIMIT)
-    requests = histories.surplus(synced.history.held, [*living, synced.history.name], limit)
+    requests = histories.plan_history_truncation(synced.history.held, [*live_revisions, synced.history.name], limit)
     if requests:
         await controller.write(key, CONTROLLERREVISIONS, requests)

@@ -12,17 +12,17 @@ from collections.abc import Sequence
 import msgspec
 
 from orchestrator.client.view import View
-from orchestrator.controllers.workloads.deployment_revisions import DESIRED, MAXIMUM, by_age
+from orchestrator.controllers.workloads.deployment_revisions import DESIRED, MAXIMUM, sort_by_age
 
 ROLLING = "RollingUpdate"
 
 
-class Scale(msgspec.Struct, frozen=True):
+class ScaleChange(msgspec.Struct, frozen=True):
     view: View
     replicas: int
 
 
-class Bounds(msgspec.Struct, frozen=True):
+class RolloutBounds(msgspec.Struct, frozen=True):
     """The limits of a Deployment's strategy, in pods."""
 
     replicas: int
@@ -31,156 +31,168 @@ class Bounds(msgspec.Struct, frozen=True):
     rolling: bool
 
     @property
-    def most(self) -> int:
+    def max_replicas(self) -> int:
         return self.replicas + self.surge
 
     @property
-    def least_available(self) -> int:
+    def min_available(self) -> int:
         return self.replicas - self.unavailable
 
 
-def bounds(deployment: View) -> Bounds:
+def compute_bounds(deployment: View) -> RolloutBounds:
     spec = deployment.spec
     replicas: int = spec.get("replicas", 1)
     strategy = spec.get("strategy") or {}
     if strategy.get("type", ROLLING) != ROLLING:
-        return Bounds(replicas, 0, 0, False)
+        return RolloutBounds(replicas, 0, 0, False)
     rolling = strategy.get("rollingUpdate") or {}
-    surge = share(rolling.get("maxSurge", "25%"), replicas, up=True)
-    unavailable = share(rolling.get("maxUnavailable", "25%"), replicas, up=False)
+    surge = resolve_int_or_percent(rolling.get("maxSurge", "25%"), replicas, round_up=True)
+    unavailable = resolve_int_or_percent(rolling.get("maxUnavailable", "25%"), replicas, round_up=False)
     if surge == 0 and unavailable == 0:
         unavailable = 1
-    return Bounds(replicas, surge, min(unavailable, replicas), True)
+    return RolloutBounds(replicas, surge, min(unavailable, replicas), True)
 
 
-def share(value: int | str, total: int, *, up: bool) -> int:
+def resolve_int_or_percent(value: int | str, total: int, *, round_up: bool) -> int:
     """The value of an int-or-percent field; a percentage of ``total`` is rounded up or down."""
     if isinstance(value, int):
         return value
     exact = int(value.rstrip("%")) * total / 100
-    return math.ceil(exact) if up else math.floor(exact)
+    return math.ceil(exact) if round_up else math.floor(exact)
 
 
-def size(view: View) -> int:
+def spec_replicas(view: View) -> int:
     replicas: int = view.spec.get("replicas", 1)
     return replicas
 
 
-def count(view: View, name: str) -> int:
+def status_count(view: View, name: str) -> int:
     value: int = view.status.get(name, 0)
     return value
 
 
-def total(views: Sequence[View]) -> int:
-    return sum(size(view) for view in views)
+def total_replicas(views: Sequence[View]) -> int:
+    return sum(spec_replicas(view) for view in views)
 
 
-def active(views: Sequence[View]) -> list[View]:
-    return [view for view in views if size(view) > 0]
+def active_replicasets(views: Sequence[View]) -> list[View]:
+    return [view for view in views if spec_replicas(view) > 0]
 
 
-def new_size(limit: Bounds, others: int, own: int) -> int:
-    """How far the new ReplicaSet may grow; it has ``own`` replicas and the old ones have ``others``."""
-    if not limit.rolling:
-        return limit.replicas
-    room = limit.most - others - own
-    return own if room <= 0 else own + min(room, limit.replicas - own)
+def new_replicaset_size(bounds: RolloutBounds, old_replicas: int, new_replicas: int) -> int:
+    """How far the new ReplicaSet may grow; it has ``new_replicas`` replicas and the old ones have ``old_replicas``."""
+    if not bounds.rolling:
+        return bounds.replicas
+    room = bounds.max_replicas - old_replicas - new_replicas
+    return new_replicas if room <= 0 else new_replicas + min(room, bounds.replicas - new_replicas)
 
 
-def roll_new(limit: Bounds, new: View, old: Sequence[View]) -> list[Scale]:
-    held = size(new)
-    if held == limit.replicas:
+def scale_new_replicaset(bounds: RolloutBounds, new: View, old: Sequence[View]) -> list[ScaleChange]:
+    current = spec_replicas(new)
+    if current == bounds.replicas:
         return []
-    wanted = limit.replicas if held > limit.replicas else new_size(limit, total(old), held)
-    return [Scale(new, wanted)] if wanted != held else []
+    wanted = bounds.replicas if current > bounds.replicas else new_replicaset_size(bounds, total_replicas(old), current)
+    return [ScaleChange(new, wanted)] if wanted != current else []
 
 
-def roll_old(limit: Bounds, new: View | None, old: Sequence[View]) -> list[Scale]:
+def scale_down_old_replicasets(bounds: RolloutBounds, new: View | None, old: Sequence[View]) -> list[ScaleChange]:
     """Scale down unavailable pods first, then, as long as enough stay available, the oldest ReplicaSets."""
-    new_held, new_ready = (size(new), count(new, "availableReplicas")) if new is not None else (0, 0)
-    most = total(old) + new_held - limit.least_available - (new_held - new_ready)
-    if total(old) == 0 or most <= 0:
+    new_replicas, new_ready = (
+        (spec_replicas(new), status_count(new, "availableReplicas")) if new is not None else (0, 0)
+    )
+    max_scale_down = total_replicas(old) + new_replicas - bounds.min_available - (new_replicas - new_ready)
+    if total_replicas(old) == 0 or max_scale_down <= 0:
         return []
-    sizes = {view.name: size(view) for view in old}
-    taken = 0
-    for view in by_age(old):
-        unavailable = size(view) - count(view, "availableReplicas")
-        down = max(0, min(most - taken, unavailable, size(view)))
-        sizes[view.name] -= down
-        taken += down
-    spare = sum(count(view, "availableReplicas") for view in old) + new_ready - limit.least_available
-    for view in by_age(old):
-        down = max(0, min(sizes[view.name], spare))
-        sizes[view.name] -= down
-        spare -= down
-    return [Scale(view, sizes[view.name]) for view in by_age(old) if sizes[view.name] != size(view)]
+    sizes = {view.name: spec_replicas(view) for view in old}
+    removed = 0
+    for view in sort_by_age(old):
+        unavailable = spec_replicas(view) - status_count(view, "availableReplicas")
+        decrease = max(0, min(max_scale_down - removed, unavailable, spec_replicas(view)))
+        sizes[view.name] -= decrease
+        removed += decrease
+    spare = sum(status_count(view, "availableReplicas") for view in old) + new_ready - bounds.min_available
+    for view in sort_by_age(old):
+        decrease = max(0, min(sizes[view.name], spare))
+        sizes[view.name] -= decrease
+        spare -= decrease
+    return [ScaleChange(view, sizes[view.name]) for view in sort_by_age(old) if sizes[view.name] != spec_replicas(view)]
 
 
-def recreate_old(old: Sequence[View]) -> list[Scale]:
-    return [Scale(view, 0) for view in active(old)]
+def scale_old_to_zero(old: Sequence[View]) -> list[ScaleChange]:
+    return [ScaleChange(view, 0) for view in active_replicasets(old)]
 
 
 def is_scaling(deployment: View, replicasets: Sequence[View]) -> bool:
     """Whether the Deployment's size has changed since its ReplicaSets were last scaled."""
     wanted = str(deployment.spec.get("replicas", 1))
-    return any(view.annotations.get(DESIRED, wanted) != wanted for view in active(replicasets))
+    return any(view.annotations.get(DESIRED, wanted) != wanted for view in active_replicasets(replicasets))
 
 
-def rescale(deployment: View, limit: Bounds, new: View | None, old: Sequence[View]) -> list[Scale]:
+def rescale_replicasets(
+    deployment: View, bounds: RolloutBounds, new: View | None, old: Sequence[View]
+) -> list[ScaleChange]:
     """Distribute a changed size over the existing ReplicaSets in proportion to theirs; the rollout does not advance."""
-    everything = [*old, new] if new is not None else list(old)
-    running = active(everything)
+    replicasets = [*old, new] if new is not None else list(old)
+    running = active_replicasets(replicasets)
     if len(running) <= 1:
-        only = running[0] if running else new or (by_age(old)[-1] if old else None)
-        return [Scale(only, limit.replicas)] if only is not None and _differs(only, limit.replicas, limit) else []
-    if new is not None and _saturated(limit, new):
-        return [Scale(view, 0) for view in active(old)]
-    if not limit.rolling:
+        only = running[0] if running else new or (sort_by_age(old)[-1] if old else None)
+        return (
+            [ScaleChange(only, bounds.replicas)]
+            if only is not None and _needs_scaling(only, bounds.replicas, bounds)
+            else []
+        )
+    if new is not None and _is_saturated(bounds, new):
+        return [ScaleChange(view, 0) for view in active_replicasets(old)]
+    if not bounds.rolling:
         return []
-    return _proportional(deployment, limit, running)
+    return _scale_proportionally(deployment, bounds, running)
 
 
-def _saturated(limit: Bounds, new: View) -> bool:
-    wanted = limit.replicas
+def _is_saturated(bounds: RolloutBounds, new: View) -> bool:
+    wanted = bounds.replicas
     return (
-        size(new) == wanted
+        spec_replicas(new) == wanted
         and new.annotations.get(DESIRED) == str(wanted)
-        and count(new, "availableReplicas") == wanted
+        and status_count(new, "availableReplicas") == wanted
     )
 
 
-def _proportional(deployment: View, limit: Bounds, running: Sequence[View]) -> list[Scale]:
-    allowed = limit.most if limit.replicas > 0 else 0
-    add = allowed - total(running)
-    newest_first = list(reversed(by_age(running)))
-    ordered = sorted(newest_first if add > 0 else by_age(running), key=lambda view: -size(view))
-    sizes = {view.name: size(view) for view in ordered}
+def _scale_proportionally(deployment: View, bounds: RolloutBounds, running: Sequence[View]) -> list[ScaleChange]:
+    allowed = bounds.max_replicas if bounds.replicas > 0 else 0
+    to_add = allowed - total_replicas(running)
+    newest_first = list(reversed(sort_by_age(running)))
+    ordered = sorted(newest_first if to_add > 0 else sort_by_age(running), key=lambda view: -spec_replicas(view))
+    sizes = {view.name: spec_replicas(view) for view in ordered}
     added = 0
     for view in ordered:
-        part = _part(deployment, limit, view, add, added)
-        sizes[view.name] += part
-        added += part
-    if add != 0:
+        delta = _compute_replica_delta(deployment, bounds, view, to_add, added)
+        sizes[view.name] += delta
+        added += delta
+    if to_add != 0:
         first = ordered[0].name
-        sizes[first] = max(0, sizes[first] + add - added)
-    return [Scale(view, sizes[view.name]) for view in ordered if _differs(view, sizes[view.name], limit)]
+        sizes[first] = max(0, sizes[first] + to_add - added)
+    return [ScaleChange(view, sizes[view.name]) for view in ordered if _needs_scaling(view, sizes[view.name], bounds)]
 
 
-def _part(deployment: View, limit: Bounds, view: View, add: int, added: int) -> int:
-    left = add - added
-    if size(view) == 0 or add == 0 or left == 0:
+def _compute_replica_delta(deployment: View, bounds: RolloutBounds, view: View, to_add: int, added: int) -> int:
+    remaining = to_add - added
+    if spec_replicas(view) == 0 or to_add == 0 or remaining == 0:
         return 0
-    wish = _fraction(deployment, limit, view)
-    return min(wish, left) if add > 0 else max(wish, left)
+    ideal_delta = _ideal_replica_delta(deployment, bounds, view)
+    return min(ideal_delta, remaining) if to_add > 0 else max(ideal_delta, remaining)
 
 
-def _fraction(deployment: View, limit: Bounds, view: View) -> int:
-    if limit.replicas == 0:
-        return -size(view)
-    before = view.annotations.get(MAXIMUM, "")
-    most = int(before) if before.isdigit() and int(before) > 0 else count(deployment, "replicas") or limit.most
-    return math.floor(size(view) * limit.most / most + 0.5) - size(view)
+def _ideal_replica_delta(deployment: View, bounds: RolloutBounds, view: View) -> int:
+    if bounds.replicas == 0:
+        return -spec_replicas(view)
+    annotation = view.annotations.get(MAXIMUM, "")
+    previous_max = (
+        int(annotation)
+        if annotation.isdigit() and int(annotation) > 0
+        else status_count(deployment, "replicas") or bounds.max_replicas
+    )
+    return math.floor(spec_replicas(view) * bounds.max_replicas / previous_max + 0.5) - spec_replicas(view)
 
 
-def _differs(view: View, replicas: int, limit: Bounds) -> bool:
-    return replicas != size(view) or view.annotations.get(DESIRED) != str(limit.replicas)
+def _needs_scaling(view: View, replicas: int, bounds: RolloutBounds) -> bool:
+    return replicas != spec_replicas(view) or view.annotations.get(DESIRED) != str(bounds.replicas)

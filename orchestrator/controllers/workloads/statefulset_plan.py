@@ -7,12 +7,12 @@ from collections.abc import Iterable, Sequence
 import msgspec
 
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import RUNNING, available, pod
+from orchestrator.controllers.machinery.pods import RUNNING, get_pod_info, is_pod_available
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
-from orchestrator.controllers.workloads.statefulset_pod import SetFacts, ordinal
+from orchestrator.controllers.workloads.statefulset_pod import StatefulSetInfo, parse_ordinal
 
 
-class Plan(msgspec.Struct, frozen=True):
+class StatefulSetPlan(msgspec.Struct, frozen=True):
     """Ordinals to create and pods to delete now; further steps follow when these are done."""
 
     create: list[int] = []
@@ -21,10 +21,10 @@ class Plan(msgspec.Struct, frozen=True):
     """Seconds until the next ready pod becomes available."""
 
 
-class Snapshot(msgspec.Struct, frozen=True):
+class StatefulSetSnapshot(msgspec.Struct, frozen=True):
     """What a plan is made from: the pods by ordinal, and the names of the current and the update revision."""
 
-    wanted: SetFacts
+    wanted: StatefulSetInfo
     pods: dict[int, View]
     current: str
     update: str
@@ -42,103 +42,109 @@ class Snapshot(msgspec.Struct, frozen=True):
         return self.current if below else self.update
 
 
-def by_ordinal(owner_name: str, pods: Iterable[View]) -> dict[int, View]:
-    found: dict[int, View] = {}
+def index_by_ordinal(owner_name: str, pods: Iterable[View]) -> dict[int, View]:
+    indexed: dict[int, View] = {}
     for view in pods:
-        number = ordinal(owner_name, view.name)
+        number = parse_ordinal(owner_name, view.name)
         if number is not None:
-            found[number] = view
-    return found
+            indexed[number] = view
+    return indexed
 
 
-def healthy(view: View) -> bool:
-    held = pod(view)
-    return held.phase == RUNNING and held.ready and not view.deleting
+def is_healthy(view: View) -> bool:
+    pod_info = get_pod_info(view)
+    return pod_info.phase == RUNNING and pod_info.ready and not view.deleting
 
 
-def is_available(view: View, wanted: SetFacts, now: float) -> bool:
+def is_available(view: View, wanted: StatefulSetInfo, now: float) -> bool:
     """Whether the pod has been healthy for at least ``minReadySeconds``."""
-    return healthy(view) and available(pod(view), wanted.min_ready_seconds, now)
+    return is_healthy(view) and is_pod_available(get_pod_info(view), wanted.min_ready_seconds, now)
 
 
-def plan(snapshot: Snapshot) -> Plan:
-    made = _ordered(snapshot) if snapshot.wanted.ordered else _parallel(snapshot)
-    if made is None:
-        made = _update(snapshot)
-    return msgspec.structs.replace(made, again_seconds=_seconds_until_available(snapshot))
+def plan_statefulset(snapshot: StatefulSetSnapshot) -> StatefulSetPlan:
+    step = _plan_ordered_step(snapshot) if snapshot.wanted.ordered else _plan_parallel_step(snapshot)
+    if step is None:
+        step = _plan_rolling_update(snapshot)
+    return msgspec.structs.replace(step, again_seconds=_seconds_until_available(snapshot))
 
 
-def _ordered(snapshot: Snapshot) -> Plan | None:
+def _plan_ordered_step(snapshot: StatefulSetSnapshot) -> StatefulSetPlan | None:
     """The next step in order: create upwards, then delete downwards. None: all pods are available, none surplus."""
     wanted, now = snapshot.wanted, snapshot.now
     for number in wanted.ordinals:
         view = snapshot.pods.get(number)
         if view is None:
-            return Plan(create=[number])
-        if pod(view).finished:
-            return Plan(delete=_not_deleting([view]))
+            return StatefulSetPlan(create=[number])
+        if get_pod_info(view).finished:
+            return StatefulSetPlan(delete=_exclude_deleting([view]))
         if not is_available(view, wanted, now):
-            return Plan()
-    return _shrink(snapshot, _first_unhealthy(snapshot))
+            return StatefulSetPlan()
+    return _plan_scale_down(snapshot, _find_first_unhealthy(snapshot))
 
 
-def _first_unhealthy(snapshot: Snapshot) -> View | None:
+def _find_first_unhealthy(snapshot: StatefulSetSnapshot) -> View | None:
     """The unhealthy pod with the lowest ordinal. A scale-down may delete it without waiting until it is available."""
     ordered = [snapshot.pods[number] for number in sorted(snapshot.pods)]
-    return next((view for view in ordered if not healthy(view)), None)
+    return next((view for view in ordered if not is_healthy(view)), None)
 
 
-def _shrink(snapshot: Snapshot, unhealthy: View | None) -> Plan | None:
+def _plan_scale_down(snapshot: StatefulSetSnapshot, unhealthy: View | None) -> StatefulSetPlan | None:
     condemned = snapshot.condemned
     if not condemned:
         return None
     view = condemned[0]
     if view.deleting:
-        return Plan()
-    if not is_available(view, snapshot.wanted, snapshot.now) and view is not unhealthy and not pod(view).finished:
-        return Plan()
-    return Plan(delete=[view])
+        return StatefulSetPlan()
+    if (
+        not is_available(view, snapshot.wanted, snapshot.now)
+        and view is not unhealthy
+        and not get_pod_info(view).finished
+    ):
+        return StatefulSetPlan()
+    return StatefulSetPlan(delete=[view])
 
 
-def _parallel(snapshot: Snapshot) -> Plan | None:
+def _plan_parallel_step(snapshot: StatefulSetSnapshot) -> StatefulSetPlan | None:
     """All creates and deletes at once. None: no pod is missing, finished or surplus."""
     missing = [number for number in snapshot.wanted.ordinals if number not in snapshot.pods]
-    inside = [snapshot.pods[number] for number in snapshot.wanted.ordinals if number in snapshot.pods]
-    gone = _not_deleting([view for view in inside if pod(view).finished]) + _not_deleting(snapshot.condemned)
-    return Plan(create=missing, delete=gone) if missing or gone else None
+    in_range = [snapshot.pods[number] for number in snapshot.wanted.ordinals if number in snapshot.pods]
+    to_delete = _exclude_deleting([view for view in in_range if get_pod_info(view).finished]) + _exclude_deleting(
+        snapshot.condemned
+    )
+    return StatefulSetPlan(create=missing, delete=to_delete) if missing or to_delete else None
 
 
-def _not_deleting(views: Sequence[View]) -> list[View]:
+def _exclude_deleting(views: Sequence[View]) -> list[View]:
     return [view for view in views if not view.deleting]
 
 
-def _update(snapshot: Snapshot) -> Plan:
+def _plan_rolling_update(snapshot: StatefulSetSnapshot) -> StatefulSetPlan:
     """Delete outdated pods from the highest ordinal down to the partition, within maxUnavailable."""
     wanted = snapshot.wanted
     if not wanted.rolling:
-        return Plan()
-    gone: list[View] = []
+        return StatefulSetPlan()
+    to_delete: list[View] = []
     budget = wanted.max_unavailable
     for number in reversed(wanted.ordinals[wanted.partition :]):
         view = snapshot.pods.get(number)
         if view is None or view.deleting:
             budget -= 1
         elif view.labels.get(HASH_LABEL) != snapshot.update:
-            gone.append(view)
+            to_delete.append(view)
             budget -= 1
         elif not is_available(view, wanted, snapshot.now):
             budget -= 1
         if budget <= 0:
             break
-    return Plan(delete=gone)
+    return StatefulSetPlan(delete=to_delete)
 
 
-def _seconds_until_available(snapshot: Snapshot) -> float | None:
+def _seconds_until_available(snapshot: StatefulSetSnapshot) -> float | None:
     """Seconds until the next ready pod becomes available."""
     wanted, now = snapshot.wanted, snapshot.now
     waiting = [
-        pod(view).ready_since + wanted.min_ready_seconds - now
+        get_pod_info(view).ready_since + wanted.min_ready_seconds - now
         for view in snapshot.pods.values()
-        if healthy(view) and pod(view).ready_since and not is_available(view, wanted, now)
+        if is_healthy(view) and get_pod_info(view).ready_since and not is_available(view, wanted, now)
     ]
     return min(waiting) if waiting else None

@@ -9,15 +9,15 @@ import msgspec
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.ownership import controller_reference
+from orchestrator.controllers.machinery.ownership import build_controller_reference
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
-from orchestrator.controllers.workloads.template import pod_object
+from orchestrator.controllers.workloads.template import pod_from_template
 
 NAME_LABEL = "statefulset.kubernetes.io/pod-name"
 INDEX_LABEL = "apps.kubernetes.io/pod-index"
 
 
-class SetFacts(msgspec.Struct, frozen=True):
+class StatefulSetInfo(msgspec.Struct, frozen=True):
     """The spec of a StatefulSet, with defaults."""
 
     selector: Selector
@@ -36,46 +36,46 @@ class SetFacts(msgspec.Struct, frozen=True):
         return range(self.start, self.start + self.replicas)
 
 
-def facts(view: View) -> SetFacts:
+def read_statefulset_info(view: View) -> StatefulSetInfo:
     spec = view.spec
     strategy = spec.get("updateStrategy") or {}
     rolling = strategy.get("rollingUpdate") or {}
     retention = spec.get("persistentVolumeClaimRetentionPolicy") or {}
     replicas = spec.get("replicas", 1)
-    return SetFacts(
+    return StatefulSetInfo(
         from_label_selector(spec.get("selector")),
         replicas,
         (spec.get("ordinals") or {}).get("start", 0),
         spec.get("podManagementPolicy", "OrderedReady") == "OrderedReady",
         strategy.get("type", "RollingUpdate") == "RollingUpdate",
         rolling.get("partition", 0),
-        max_unavailable(rolling.get("maxUnavailable", 1), replicas),
+        resolve_max_unavailable(rolling.get("maxUnavailable", 1), replicas),
         spec.get("minReadySeconds", 0),
         retention.get("whenDeleted") == "Delete",
         retention.get("whenScaled") == "Delete",
     )
 
 
-def max_unavailable(stated: int | str, replicas: int) -> int:
+def resolve_max_unavailable(value: int | str, replicas: int) -> int:
     """The value of maxUnavailable: a percentage is rounded up, and at least 1."""
-    if isinstance(stated, str):
-        stated = -(-int(stated.rstrip("%")) * replicas // 100)
-    return max(1, stated)
+    if isinstance(value, str):
+        value = -(-int(value.rstrip("%")) * replicas // 100)
+    return max(1, value)
 
 
-def set_selector(view: View) -> Selector:
-    return view.facts(facts).selector
+def read_selector(view: View) -> Selector:
+    return view.facts(read_statefulset_info).selector
 
 
-def ordinal(owner_name: str, pod_name: str) -> int | None:
+def parse_ordinal(owner_name: str, pod_name: str) -> int | None:
     """The ordinal in a pod's name; None if the name does not belong to the StatefulSet."""
     parent, _, digits = pod_name.rpartition("-")
     return int(digits) if parent == owner_name and digits.isascii() and digits.isdigit() else None
 
 
 def claim_templates(owner: View) -> Sequence[Object]:
-    found: Sequence[Object] = owner.spec.get("volumeClaimTemplates") or ()
-    return found
+    templates: Sequence[Object] = owner.spec.get("volumeClaimTemplates") or ()
+    return templates
 
 
 def claim_name(template: Object, owner_name: str, number: int) -> str:
@@ -85,39 +85,41 @@ def claim_name(template: Object, owner_name: str, number: int) -> str:
 def make_pod(owner: View, template: Object, revision: str, number: int, reference: Object) -> Object:
     """The pod of one ordinal, from the template of ``revision``."""
     name = f"{owner.name}-{number}"
-    made = pod_object(template, owner.namespace, reference, name=name)
-    made["metadata"]["labels"] = {
-        **made["metadata"].get("labels", {}),
+    new_pod = pod_from_template(template, owner.namespace, reference, name=name)
+    new_pod["metadata"]["labels"] = {
+        **new_pod["metadata"].get("labels", {}),
         NAME_LABEL: name,
         INDEX_LABEL: str(number),
         HASH_LABEL: revision,
     }
-    spec = {**made["spec"], "hostname": name}
+    spec = {**new_pod["spec"], "hostname": name}
     if owner.spec.get("serviceName"):
         spec["subdomain"] = owner.spec["serviceName"]
     templates = claim_templates(owner)
     if templates:
-        spec["volumes"] = _volumes(owner.name, templates, number, spec.get("volumes") or ())
-    return {**made, "spec": spec}
+        spec["volumes"] = _merge_claim_volumes(owner.name, templates, number, spec.get("volumes") or ())
+    return {**new_pod, "spec": spec}
 
 
-def _volumes(owner_name: str, templates: Sequence[Object], number: int, stated: Sequence[Object]) -> list[Object]:
+def _merge_claim_volumes(
+    owner_name: str, templates: Sequence[Object], number: int, template_volumes: Sequence[Object]
+) -> list[Object]:
     """The volumes of the claims, which replace volumes of the same name in the template."""
     claimed = {template["metadata"]["name"]: claim_name(template, owner_name, number) for template in templates}
-    made = [{"name": name, "persistentVolumeClaim": {"claimName": claim}} for name, claim in claimed.items()]
-    return made + [volume for volume in stated if volume.get("name") not in claimed]
+    claim_volumes = [{"name": name, "persistentVolumeClaim": {"claimName": claim}} for name, claim in claimed.items()]
+    return claim_volumes + [volume for volume in template_volumes if volume.get("name") not in claimed]
 
 
 def make_claim(owner: View, template: Object, number: int, references: list[Object]) -> Object:
-    stated = template.get("metadata") or {}
+    template_metadata = template.get("metadata") or {}
     selected = (owner.spec.get("selector") or {}).get("matchLabels") or {}
     metadata: Object = {
         "name": claim_name(template, owner.name, number),
         "namespace": owner.namespace,
-        "labels": {**(stated.get("labels") or {}), **selected},
+        "labels": {**(template_metadata.get("labels") or {}), **selected},
     }
-    if stated.get("annotations"):
-        metadata["annotations"] = stated["annotations"]
+    if template_metadata.get("annotations"):
+        metadata["annotations"] = template_metadata["annotations"]
     if references:
         metadata["ownerReferences"] = references
     return {
@@ -128,26 +130,28 @@ def make_claim(owner: View, template: Object, number: int, references: list[Obje
     }
 
 
-def claim_references(wanted: SetFacts, owner: View, pod: View | None, *, condemned: bool) -> list[Object]:
+def retention_owner_references(
+    wanted: StatefulSetInfo, owner: View, pod: View | None, *, condemned: bool
+) -> list[Object]:
     """The owners of a claim under the retention policy: the StatefulSet, the pod that is scaled away, or none."""
     if wanted.delete_when_scaled and condemned and pod is not None:
-        return [controller_reference(pod)]
+        return [build_controller_reference(pod)]
     if wanted.delete_when_deleted:
-        return [controller_reference(owner)]
+        return [build_controller_reference(owner)]
     return []
 
 
-def claim_owners(stated: list[Object], references: list[Object], owner: View, pod: View) -> list[Object]:
-    """The ``stated`` owners of a claim, with ``references`` in place of the StatefulSet and its pod.
+def merge_claim_owners(current: list[Object], references: list[Object], owner: View, pod: View) -> list[Object]:
+    """The ``current`` owners of a claim, with ``references`` in place of the StatefulSet and its pod.
 
     The retention policy does not apply to a claim that another object controls, or that belongs to an earlier
     StatefulSet or pod of the same name.
     """
     uids = {("StatefulSet", owner.name): owner.uid, ("Pod", pod.name): pod.uid}
-    own = [one for one in stated if (one["kind"], one["name"]) in uids]
-    others = [one for one in stated if one not in own]
-    if any(one["uid"] not in uids.values() for one in own):
-        return stated
-    if any(one.get("controller") for one in others):
+    own = [reference for reference in current if (reference["kind"], reference["name"]) in uids]
+    others = [reference for reference in current if reference not in own]
+    if any(reference["uid"] not in uids.values() for reference in own):
+        return current
+    if any(reference.get("controller") for reference in others):
         return others
-    return stated if own == references else [*others, *references]
+    return current if own == references else [*others, *references]

@@ -4,22 +4,22 @@ from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import RUNNING, available, pod
+from orchestrator.controllers.machinery.pods import RUNNING, get_pod_info, is_pod_available
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
-from orchestrator.controllers.workloads.statefulset_plan import Plan, Snapshot
+from orchestrator.controllers.workloads.statefulset_plan import StatefulSetPlan, StatefulSetSnapshot
 
 
-def status_of(owner: View, snapshot: Snapshot, done: Plan, collisions: int) -> Object:
-    """The StatefulSet's status as it will be after the plan ``done`` is executed."""
-    wanted, counts = snapshot.wanted, _counts(snapshot)
-    created = [snapshot.revision_for(number) for number in done.create]
-    deleted = [view.labels.get(HASH_LABEL, "") for view in done.delete]
+def compute_status(owner: View, snapshot: StatefulSetSnapshot, plan: StatefulSetPlan, collisions: int) -> Object:
+    """The StatefulSet's status as it will be after the plan ``plan`` is executed."""
+    wanted, counts = snapshot.wanted, _count_replicas(snapshot)
+    created = [snapshot.revision_for(number) for number in plan.create]
+    deleted = [view.labels.get(HASH_LABEL, "") for view in plan.delete]
     counts["replicas"] += len(created)
     for name, revision in (("currentReplicas", snapshot.current), ("updatedReplicas", snapshot.update)):
         counts[name] = max(0, counts[name] + created.count(revision) - deleted.count(revision))
     current = snapshot.current
-    whole = counts["replicas"] == wanted.replicas and len(snapshot.pods) == wanted.replicas
-    complete = whole and counts["updatedReplicas"] == wanted.replicas == counts["readyReplicas"]
+    at_full_size = counts["replicas"] == wanted.replicas and len(snapshot.pods) == wanted.replicas
+    complete = at_full_size and counts["updatedReplicas"] == wanted.replicas == counts["readyReplicas"]
     if wanted.rolling and complete:
         current, counts["currentReplicas"] = snapshot.update, counts["updatedReplicas"]
     status: Object = {
@@ -38,7 +38,7 @@ def status_of(owner: View, snapshot: Snapshot, done: Plan, collisions: int) -> O
     return status
 
 
-def _counts(snapshot: Snapshot) -> dict[str, int]:
+def _count_replicas(snapshot: StatefulSetSnapshot) -> dict[str, int]:
     counts = {
         "replicas": len(snapshot.pods),
         "readyReplicas": 0,
@@ -47,10 +47,10 @@ def _counts(snapshot: Snapshot) -> dict[str, int]:
         "updatedReplicas": 0,
     }
     for view in snapshot.pods.values():
-        held = pod(view)
-        if held.phase == RUNNING and held.ready:
+        pod_info = get_pod_info(view)
+        if pod_info.phase == RUNNING and pod_info.ready:
             counts["readyReplicas"] += 1
-            counts["availableReplicas"] += available(held, snapshot.wanted.min_ready_seconds, snapshot.now)
+            counts["availableReplicas"] += is_pod_available(pod_info, snapshot.wanted.min_ready_seconds, snapshot.now)
         if not view.deleting:
             revision = view.labels.get(HASH_LABEL)
             counts["currentReplicas"] += revision == snapshot.current

@@ -8,50 +8,50 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache, partial
 
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import PENDING, UNKNOWN, created_at, deletion_cost, pod
+from orchestrator.controllers.machinery.pods import PENDING, UNKNOWN, get_creation_time, get_deletion_cost, get_pod_info
 
-Order = tuple[int, ...]
-_PHASES = {PENDING: 0, UNKNOWN: 1}
+DeletionOrder = tuple[int, ...]
+_PHASE_RANKS = {PENDING: 0, UNKNOWN: 1}
 
 
-def victims(candidates: Sequence[View], related: Iterable[View], count: int, now: float) -> list[View]:
+def choose_pods_to_delete(candidates: Sequence[View], related: Iterable[View], count: int, now: float) -> list[View]:
     """The ``count`` pods to delete. ``related``: pods of the whole workload; nodes with many lose pods first."""
     if count >= len(candidates):
         return list(candidates)
-    ranks = Counter([pod(view).node for view in related])
+    ranks = Counter([get_pod_info(view).node for view in related])
     age = cache(partial(_age_bucket, now=now))
-    alike: dict[Order, list[View]] = {}  # most pods differ only in their names, so sorting groups is faster
+    groups: dict[DeletionOrder, list[View]] = {}  # most pods differ only in their names, so sorting groups is faster
     for view in candidates:
-        alike.setdefault(_order(view, ranks, age), []).append(view)
+        groups.setdefault(_deletion_sort_key(view, ranks, age), []).append(view)
     chosen: list[View] = []
-    for order in sorted(alike):
+    for order in sorted(groups):
         if len(chosen) < count:
-            chosen += sorted(alike[order], key=_name)
+            chosen += sorted(groups[order], key=_name_sort_key)
     return chosen[:count]
 
 
-def _order(view: View, ranks: Mapping[str, int], age: Callable[[float], int]) -> Order:
-    facts = pod(view)
-    node = facts.node
+def _deletion_sort_key(view: View, ranks: Mapping[str, int], age: Callable[[float], int]) -> DeletionOrder:
+    pod_info = get_pod_info(view)
+    node = pod_info.node
     return (
         1 if node else 0,
-        _PHASES.get(facts.phase, 2),
-        1 if facts.ready else 0,
-        deletion_cost(view),
+        _PHASE_RANKS.get(pod_info.phase, 2),
+        1 if pod_info.ready else 0,
+        get_deletion_cost(view),
         -ranks[node],
-        age(facts.ready_since) if facts.ready else 0,
-        -facts.restarts,
-        age(created_at(view)),
+        age(pod_info.ready_since) if pod_info.ready else 0,
+        -pod_info.restarts,
+        age(get_creation_time(view)),
     )
 
 
-def _name(view: View) -> str:
+def _name_sort_key(view: View) -> str:
     """The tie-breaker. kube-controller-manager uses the uid; the name is equally random, and stays the same in a forked
     cluster."""
     return view.meta.name
 
 
-def _age_bucket(moment: float, now: float) -> int:
+def _age_bucket(timestamp: float, now: float) -> int:
     """The logarithm of the age (KEP-2185): pods of similar age rank equally, so the choice is almost random."""
-    age = now - moment
-    return math.floor(math.log2(age)) if moment > 0 and age >= 1 else 0
+    age = now - timestamp
+    return math.floor(math.log2(age)) if timestamp > 0 and age >= 1 else 0

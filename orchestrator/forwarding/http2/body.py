@@ -10,12 +10,13 @@ from typing import Self
 from multidict import CIMultiDict
 
 
-class Body:
-    """An asynchronous iterator of chunks. It calls ``read`` with the number of bytes consumed, for flow control."""
+class StreamBody:
+    """An asynchronous iterator of chunks. It calls ``on_consumed`` with the number of bytes consumed, for flow
+    control."""
 
-    def __init__(self, read: Callable[[int], None]) -> None:
-        self._read = read
-        self._pieces: deque[bytes] = deque()
+    def __init__(self, on_consumed: Callable[[int], None]) -> None:
+        self._on_consumed = on_consumed
+        self._chunks: deque[bytes] = deque()
         self._waiter: asyncio.Future[None] | None = None
         self._error: Exception | None = None
         self.ended = False
@@ -24,28 +25,28 @@ class Body:
 
     def feed(self, data: bytes) -> None:
         if self._error is None:
-            self._pieces.append(data)
-            self._wake()
+            self._chunks.append(data)
+            self._wake_reader()
 
     def end(self) -> None:
         self.ended = True
-        self._wake()
+        self._wake_reader()
 
     def fail(self, error: Exception) -> None:
         """Make the iterator raise ``error`` after the last buffered chunk."""
         if not self.ended:
             self._error = error
-            self._wake()
+            self._wake_reader()
 
-    def _wake(self) -> None:
+    def _wake_reader(self) -> None:
         if self._waiter is not None and not self._waiter.done():
             self._waiter.set_result(None)
 
-    def take(self) -> bytes:
+    def take_buffered(self) -> bytes:
         """Remove and return the data that is buffered."""
-        data = self._pieces.popleft() if len(self._pieces) == 1 else b"".join(self._pieces)
-        self._pieces.clear()
-        self._read(len(data))
+        data = self._chunks.popleft() if len(self._chunks) == 1 else b"".join(self._chunks)
+        self._chunks.clear()
+        self._on_consumed(len(data))
         return data
 
     def iter_any(self) -> Self:
@@ -56,7 +57,7 @@ class Body:
         return self
 
     async def __anext__(self) -> bytes:
-        while not self._pieces:
+        while not self._chunks:
             if self._error is not None:
                 raise self._error
             if self.ended:
@@ -66,4 +67,4 @@ class Body:
                 await self._waiter
             finally:
                 self._waiter = None
-        return self.take()
+        return self.take_buffered()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-REFUSED = 7
+REFUSED_STREAM = 7
 """REFUSED_STREAM of RFC 9113, section 7."""
 
 
@@ -18,6 +18,6 @@ class StreamClosed(ConnectionError):
         self.code = code
 
     @property
-    def is_repeatable(self) -> bool:
+    def is_retryable(self) -> bool:
         """Whether the request is safe to retry, because the server has not processed it."""
-        return self.code == REFUSED
+        return self.code == REFUSED_STREAM

@@ -18,29 +18,36 @@ from multidict import CIMultiDict, CIMultiDictProxy
 from yarl import URL
 
 from actors.log import Log
-from orchestrator.forwarding.http2.connection import MAX_STREAMS, Connection, Headers, Stream, decoded, encoded
+from orchestrator.forwarding.http2.connection import (
+    MAX_STREAMS,
+    Headers,
+    Http2Connection,
+    Http2Stream,
+    decode_headers,
+    encode_headers,
+)
 from orchestrator.forwarding.http2.errors import StreamClosed
 
-Handle = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
+RequestHandler = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
 
 HTTP2 = HttpVersion(2, 0)
-LAST_STREAM = 2**31 - 1
-LEAVING = b"leaving."
+MAX_STREAM_ID = 2**31 - 1
+DRAIN_PING = b"leaving."
 """The content of the PING whose answer shows that the client has seen a GOAWAY."""
-LEAVE_SECONDS = 5.0
-"""How long to wait for the answer to the ``LEAVING`` PING. Some clients read nothing while they have no request."""
+DRAIN_PING_SECONDS = 5.0
+"""How long to wait for the answer to the ``DRAIN_PING`` PING. Some clients read nothing while they have no request."""
 MAX_TASKS = 2 * MAX_STREAMS
 """The maximum number of running handlers per connection, including those whose requests the client has cancelled."""
-_target = re.compile(r"/[!-~\x80-\U0010ffff]*|\*").fullmatch
-_token = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+").fullmatch
+_match_target = re.compile(r"/[!-~\x80-\U0010ffff]*|\*").fullmatch
+_match_token = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+").fullmatch
 
 log = Log(name="orchestrator.http2")
 
 
-class Exchange:
+class StreamProtocolAdapter:
     """Presents one HTTP/2 stream to aiohttp as if it were a connection. Closing it ends only that stream."""
 
-    def __init__(self, stream: Stream, transport: asyncio.Transport) -> None:
+    def __init__(self, stream: Http2Stream, transport: asyncio.Transport) -> None:
         self.stream = stream
         self.ssl_context: ssl.SSLContext | None = transport.get_extra_info("sslcontext")
         self.peername = transport.get_extra_info("peername")
@@ -56,20 +63,20 @@ class Exchange:
         self.stream.close(ErrorCodes.INTERNAL_ERROR)
 
 
-class Writer(AbstractStreamWriter):
+class Http2ResponseWriter(AbstractStreamWriter):
     """Sends a response.
 
     The headers are held until the end of the event loop iteration, so that a response without a body is a single frame.
     gRPC clients require that for errors.
     """
 
-    def __init__(self, exchange: Exchange) -> None:
+    def __init__(self, exchange: StreamProtocolAdapter) -> None:
         self._exchange = exchange
         self._stream = exchange.stream
         self._headers: list[tuple[bytes, bytes]] | None = None
 
     async def write_headers(self, status_line: str, headers: CIMultiDict[str]) -> None:
-        self._headers = [(b":status", status_line.split(" ")[1].encode()), *encoded(headers)]
+        self._headers = [(b":status", status_line.split(" ")[1].encode()), *encode_headers(headers)]
         asyncio.get_running_loop().call_soon(self._send_headers)
 
     def _send_headers(self, *, end: bool = False) -> None:
@@ -89,10 +96,10 @@ class Writer(AbstractStreamWriter):
         self._send_headers()
         await self._stream.send(chunk, end=not trailers)
         if trailers:
-            self._stream.send_headers(encoded(trailers), end=True)
+            self._stream.send_headers(encode_headers(trailers), end=True)
 
     async def drain(self) -> None:
-        """``write`` waits itself."""
+        """Do nothing, because ``write`` itself waits for the peer."""
 
     def enable_compression(self, encoding: str = "deflate", strategy: int | None = None) -> None:
         raise NotImplementedError("responses are passed on as they are")
@@ -101,16 +108,16 @@ class Writer(AbstractStreamWriter):
         """Does nothing: HTTP/2 frames carry their length, so chunked encoding is not needed."""
 
 
-class ServerConnection(Connection):
+class ServerConnection(Http2Connection):
     client: ClassVar[bool] = False
 
-    def __init__(self, handle: Handle, connections: set[ServerConnection]) -> None:
+    def __init__(self, handle: RequestHandler, connections: set[ServerConnection]) -> None:
         """The connection adds itself to ``connections`` for as long as it is open."""
         super().__init__()
         self._handle = handle
         self._connections = connections
         self._tasks: set[asyncio.Task[None]] = set()
-        self._parting: asyncio.TimerHandle | None = None
+        self._drain_timer: asyncio.TimerHandle | None = None
         """Set once the client was asked to leave."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -119,33 +126,33 @@ class ServerConnection(Connection):
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._connections.discard(self)
-        if self._parting is not None:
-            self._parting.cancel()
+        if self._drain_timer is not None:
+            self._drain_timer.cancel()
         super().connection_lost(exc)
 
-    def received(self, event: Event) -> None:
+    def handle_event(self, event: Event) -> None:
         match event:
             case RequestReceived():
-                self._begin(event)
-            case PingAckReceived() if event.ping_data == LEAVING:
-                self._part()
+                self._start_request(event)
+            case PingAckReceived() if event.ping_data == DRAIN_PING:
+                self._refuse_new_streams()
             case _:
-                super().received(event)
+                super().handle_event(event)
 
-    def leave(self) -> None:
+    def start_draining(self) -> None:
         """Ask the client to use another connection, and close this one when its last stream has ended."""
-        if self._parting is None and not self.transport.is_closing():
-            self._send_goaway(LAST_STREAM)
-            self.frames.ping(LEAVING)
+        if self._drain_timer is None and not self.transport.is_closing():
+            self._send_goaway(MAX_STREAM_ID)
+            self.frames.ping(DRAIN_PING)
             self.flush()
-            self._parting = asyncio.get_running_loop().call_later(LEAVE_SECONDS, self._part)
+            self._drain_timer = asyncio.get_running_loop().call_later(DRAIN_PING_SECONDS, self._refuse_new_streams)
 
-    def _part(self) -> None:
+    def _refuse_new_streams(self) -> None:
         """Accept no more streams. The client knows which ones were accepted, and can repeat the others."""
-        if not self.leaving:
-            self.leaving = True
+        if not self.draining:
+            self.draining = True
             self._send_goaway(self.frames.highest_inbound_stream_id)
-            self.close_if_over()
+            self.close_if_drained()
 
     def _send_goaway(self, last: int) -> None:
         """Write a GOAWAY frame directly, because sending it through h2 would end the open streams."""
@@ -153,36 +160,38 @@ class ServerConnection(Connection):
         if not self.transport.is_closing():
             self.transport.write(GoAwayFrame(0, last_stream_id=last).serialize())
 
-    async def finish(self, seconds: float) -> None:
+    async def drain_and_close(self, seconds: float) -> None:
         """Ask the client to use another connection, and close this one after ``seconds`` at the latest."""
-        self.leave()
+        self.start_draining()
         if self._tasks:
             await asyncio.wait(self._tasks, timeout=seconds)
-        self._part()
+        self._refuse_new_streams()
         if self.streams:
             self.transport.abort()
 
-    def _begin(self, event: RequestReceived) -> None:
-        stream = self.open(event.stream_id)
-        if self.leaving or len(self._tasks) >= MAX_TASKS:
+    def _start_request(self, event: RequestReceived) -> None:
+        stream = self.open_stream(event.stream_id)
+        if self.draining or len(self._tasks) >= MAX_TASKS:
             stream.close(ErrorCodes.REFUSED_STREAM)
             return
-        message = _message(event.headers)
+        message = _to_http1_message(event.headers)
         if message is None:
             stream.close(ErrorCodes.PROTOCOL_ERROR)
             return
         has_body = event.stream_ended is None
-        task = asyncio.get_running_loop().create_task(self._serve(stream, message, has_body), name="http2-request")
+        task = asyncio.get_running_loop().create_task(
+            self._serve_request(stream, message, has_body), name="http2-request"
+        )
         self._tasks.add(task)
-        task.add_done_callback(self._ended)
+        task.add_done_callback(self._on_request_done)
         stream.on_fail = task.cancel
 
-    async def _serve(self, stream: Stream, message: RawRequestMessage, has_body: bool) -> None:
+    async def _serve_request(self, stream: Http2Stream, message: RawRequestMessage, has_body: bool) -> None:
         code = int(ErrorCodes.INTERNAL_ERROR)
         try:
             if message.headers.get("Expect", "").lower() == "100-continue":
                 stream.send_headers([(b":status", b"100")])
-            response = await self._handle(request := self._request(stream, message, has_body))
+            response = await self._handle(request := self._build_request(stream, message, has_body))
             await response.prepare(request)
             await response.write_eof()
             code = ErrorCodes.NO_ERROR
@@ -191,29 +200,31 @@ class ServerConnection(Connection):
         finally:
             stream.close(code)
 
-    def _request(self, stream: Stream, message: RawRequestMessage, has_body: bool) -> web.BaseRequest:
-        exchange = Exchange(stream, self.transport)
+    def _build_request(self, stream: Http2Stream, message: RawRequestMessage, has_body: bool) -> web.BaseRequest:
+        exchange = StreamProtocolAdapter(stream, self.transport)
         # The casts are safe: these objects have the attributes that aiohttp uses of its own classes.
         body, protocol = cast(Any, stream.body if has_body else EMPTY_PAYLOAD), cast(Any, exchange)
         task = cast("asyncio.Task[None]", asyncio.current_task())
-        return web.BaseRequest(message, body, protocol, Writer(exchange), task, asyncio.get_running_loop())
+        return web.BaseRequest(message, body, protocol, Http2ResponseWriter(exchange), task, asyncio.get_running_loop())
 
-    def _ended(self, task: asyncio.Task[None]) -> None:
+    def _on_request_done(self, task: asyncio.Task[None]) -> None:
         self._tasks.discard(task)
         error = None if task.cancelled() else task.exception()
         if error is not None:
             log.error("a request failed", exc_info=error)
 
 
-def _message(headers: Headers) -> RawRequestMessage | None:
+def _to_http1_message(headers: Headers) -> RawRequestMessage | None:
     """The request as an HTTP/1.1 message; None if HTTP/1.1 cannot express it."""
-    special = {name: value.decode("utf-8", "surrogateescape") for name, value in headers if name.startswith(b":")}
-    method, target = special.get(b":method", ""), special.get(b":path", "")
-    if not _token(method) or not _target(target):
+    pseudo_headers = {
+        name: value.decode("utf-8", "surrogateescape") for name, value in headers if name.startswith(b":")
+    }
+    method, target = pseudo_headers.get(b":method", ""), pseudo_headers.get(b":path", "")
+    if not _match_token(method) or not _match_target(target):
         return None
-    kept = decoded(headers)
-    if b":authority" in special:
-        kept["Host"] = special[b":authority"]
+    plain_headers = decode_headers(headers)
+    if b":authority" in pseudo_headers:
+        plain_headers["Host"] = pseudo_headers[b":authority"]
     path, _, query = target.partition("?")
     url = URL.build(path=path, query_string=query, encoded=True)
-    return RawRequestMessage(method, target, HTTP2, CIMultiDictProxy(kept), (), False, None, False, False, url)
+    return RawRequestMessage(method, target, HTTP2, CIMultiDictProxy(plain_headers), (), False, None, False, False, url)

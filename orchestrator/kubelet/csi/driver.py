@@ -8,7 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from orchestrator.kubelet.devices.plugins import errors
+from orchestrator.kubelet.devices.plugins import grpc_errors
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 if TYPE_CHECKING:
@@ -16,33 +16,35 @@ if TYPE_CHECKING:
 
 REQUEST_SECONDS = 120.0
 """The timeout of a mount or unmount, the same as in Kubernetes."""
-ANSWER_SECONDS = 10.0
+QUICK_CALL_SECONDS = 10.0
 """The timeout of quick driver calls: registration, capabilities and volume statistics."""
 
-STAGES, STATISTICS, EXPANDS, SEVERAL_WRITERS, MOUNTS_GROUP = 1, 2, 3, 5, 6
+CAP_STAGE_UNSTAGE, CAP_VOLUME_STATS, CAP_EXPAND_VOLUME, CAP_MULTI_WRITER, CAP_MOUNT_GROUP = 1, 2, 3, 5, 6
 """Capabilities of a driver's node service, by their numbers in CSI."""
 
 
-class Socket:
+class GrpcSocket:
     """A gRPC connection. The socket is opened by way of its directory's descriptor, because a path to a socket has at
     most 107 bytes."""
 
     def __init__(self, path: Path) -> None:
-        """Raises ``OSError`` if the directory is missing."""
+        """Prepare a connection to the socket at ``path``. Raises ``OSError`` if the directory is missing."""
         from grpclib.client import Channel
 
         self._folder = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         self._channel: Channel = Channel(path=f"/proc/self/fd/{self._folder}/{path.name}")
 
     async def call(self, method: str, request: Any, reply: Any, seconds: float = REQUEST_SECONDS) -> Any:
-        """Raises ``RuntimeFailure``."""
+        """Call a unary gRPC method. Raises ``RuntimeFailure``."""
         from grpclib.client import UnaryUnaryMethod
 
         call = UnaryUnaryMethod(self._channel, method, type(request), reply)
         try:
             return await call(request, timeout=seconds)
-        except errors() as failure:
-            raise RuntimeFailure("FailedMount", f"{method.rpartition('/')[2]}: {_text(failure)}") from failure
+        except grpc_errors() as failure:
+            raise RuntimeFailure(
+                "FailedMount", f"{method.rpartition('/')[2]}: {_describe_rpc_error(failure)}"
+            ) from failure
 
     def close(self) -> None:
         self._channel.close()
@@ -50,15 +52,15 @@ class Socket:
             os.close(self._folder)
 
 
-class Driver:
+class CsiDriver:
     """A registered driver. ``capabilities`` are those of its node service."""
 
-    def __init__(self, name: str, socket: Socket, capabilities: Collection[int] = ()) -> None:
+    def __init__(self, name: str, socket: GrpcSocket, capabilities: Collection[int] = ()) -> None:
         self.name = name
         self.capabilities = frozenset(capabilities)
         self._socket = socket
 
-    async def node(self, method: str, request: Any, reply: Any, seconds: float = REQUEST_SECONDS) -> Any:
+    async def call_node_service(self, method: str, request: Any, reply: Any, seconds: float = REQUEST_SECONDS) -> Any:
         """Call the node service. Raises ``RuntimeFailure``."""
         return await self._socket.call(f"/csi.v1.Node/{method}", request, reply, seconds)
 
@@ -66,7 +68,7 @@ class Driver:
         self._socket.close()
 
 
-def _text(failure: Exception) -> str:
+def _describe_rpc_error(failure: Exception) -> str:
     status = getattr(failure, "status", None)
     if status is not None:
         return f"rpc error: code = {status.name} desc = {getattr(failure, 'message', '')}"

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import msgspec
 
 
-class Mounted(msgspec.Struct, frozen=True):
+class MountRecord(msgspec.Struct, frozen=True):
     """A volume of a pod. Paths are those that drivers know; ``staging`` is empty if the driver needs no staging."""
 
     driver: str
@@ -19,7 +19,7 @@ class Mounted(msgspec.Struct, frozen=True):
     complete: bool = False
     """Whether the volume is ready for the pod to use."""
 
-    def completed(self) -> Mounted:
+    def as_complete(self) -> MountRecord:
         return msgspec.structs.replace(self, complete=True)
 
     @property
@@ -33,20 +33,20 @@ class Mounted(msgspec.Struct, frozen=True):
         return f"kubernetes.io/csi/{self.driver}^{self.handle}"
 
 
-class Ledger(msgspec.Struct):
-    """``pods`` has the mounts by pod UID and volume name.
+class MountLedger(msgspec.Struct):
+    """The CSI mounts of a node. ``pods`` has them by pod UID and volume name.
 
     An entry is added before mounting and removed after unmounting.
     """
 
-    pods: dict[str, dict[str, Mounted]] = {}
+    pods: dict[str, dict[str, MountRecord]] = {}
 
-    def entries(self) -> Iterator[tuple[str, str, Mounted]]:
+    def entries(self) -> Iterator[tuple[str, str, MountRecord]]:
         for uid, volumes in self.pods.items():
             for name, mounted in volumes.items():
                 yield uid, name, mounted
 
-    def put(self, uid: str, name: str, mounted: Mounted) -> None:
+    def put(self, uid: str, name: str, mounted: MountRecord) -> None:
         self.pods.setdefault(uid, {})[name] = mounted
 
     def drop(self, uid: str, name: str) -> None:
@@ -57,7 +57,9 @@ class Ledger(msgspec.Struct):
 
     def is_shared(self, uid: str, name: str, device: tuple[str, str]) -> bool:
         """Whether any other pod volume on this node uses the same CSI volume, ``device``."""
-        return any(one.device == device and (other, volume) != (uid, name) for other, volume, one in self.entries())
+        return any(
+            mounted.device == device and (other, volume) != (uid, name) for other, volume, mounted in self.entries()
+        )
 
-    def in_use(self) -> list[str]:
-        return sorted({one.unique_name for _, _, one in self.entries() if one.attached})
+    def attached_volume_names(self) -> list[str]:
+        return sorted({mounted.unique_name for _, _, mounted in self.entries() if mounted.attached})

@@ -12,21 +12,21 @@ from orchestrator.client.client import Client
 from orchestrator.client.kinds import CSINODES, NODES
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
-NODE_IDS = "csi.volume.kubernetes.io/nodeid"
+NODE_ID_ANNOTATION = "csi.volume.kubernetes.io/nodeid"
 """The Node annotation that maps each CSI driver to the driver's ID for this node, in JSON."""
 MAX_VOLUMES = 2**31 - 1
 
 
-class NodeRecord:
-    """Methods raise the client's errors."""
+class CsiNodeWriter:
+    """Records a node's CSI drivers in its CSINode and Node objects. Methods raise the client's errors."""
 
     def __init__(self, client: Client, node: str) -> None:
         self._client = client
         self._node = node
         self._lock = asyncio.Lock()
 
-    async def add(self, driver: str, node_id: str, topology: dict[str, str], limit: int) -> None:
-        """Raises ``RuntimeFailure`` if the topology contradicts the node's labels."""
+    async def add_driver(self, driver: str, node_id: str, topology: dict[str, str], limit: int) -> None:
+        """Record a driver. Raises ``RuntimeFailure`` if its topology contradicts the node's labels."""
         entry = driver_entry(driver, node_id, topology, limit)
         async with self._lock:
             node = await self._client.get(NODES, self._node)
@@ -35,45 +35,47 @@ class NodeRecord:
                 if labels.get(key, value) != value:
                     text = f"the driver's topology says {key}={value}, the node's label {key}={labels[key]}"
                     raise RuntimeFailure("FailedRegistration", text)
-            change = node_ids(node, lambda held: {**held, driver: node_id}) | {"labels": topology}
+            change = node_id_patch(node, lambda ids: {**ids, driver: node_id}) | {"labels": topology}
             await self._client.patch(NODES, self._node, document={"metadata": change})
-            held = await self._held(node)
-            others = [one for one in held["spec"].get("drivers") or () if one["name"] != driver]
-            if entry not in (held["spec"].get("drivers") or ()):
-                if len(others) != len(held["spec"].get("drivers") or ()):
-                    held = await self._write(held, others)  # The entry of a driver cannot be changed, only replaced.
-                await self._write(held, [*others, entry])
+            csi_node = await self._get_or_create_csi_node(node)
+            others = [existing for existing in csi_node["spec"].get("drivers") or () if existing["name"] != driver]
+            if entry not in (csi_node["spec"].get("drivers") or ()):
+                if len(others) != len(csi_node["spec"].get("drivers") or ()):
+                    csi_node = await self._write_drivers(
+                        csi_node, others
+                    )  # The entry of a driver cannot be changed, only replaced.
+                await self._write_drivers(csi_node, [*others, entry])
 
-    async def remove(self, driver: str) -> None:
+    async def remove_driver(self, driver: str) -> None:
         async with self._lock:
             node = await self._client.get(NODES, self._node)
-            held = await self._held(node)
-            drivers = held["spec"].get("drivers") or []
-            others = [one for one in drivers if one["name"] != driver]
+            csi_node = await self._get_or_create_csi_node(node)
+            drivers = csi_node["spec"].get("drivers") or []
+            others = [entry for entry in drivers if entry["name"] != driver]
             if others != drivers:
-                await self._write(held, others)
-            change = node_ids(node, lambda held: {name: one for name, one in held.items() if name != driver})
+                await self._write_drivers(csi_node, others)
+            change = node_id_patch(node, lambda ids: {name: node_id for name, node_id in ids.items() if name != driver})
             await self._client.patch(NODES, self._node, document={"metadata": change})
 
-    async def use(self, volumes: list[str]) -> None:
+    async def set_volumes_in_use(self, volumes: list[str]) -> None:
         """Set the Node's ``volumesInUse``, which keeps these volumes from being detached."""
         document = {"status": {"volumesInUse": volumes or None}}
         await self._client.patch(NODES, self._node, document=document, subresource="status")
 
-    async def _held(self, node: Object) -> Object:
+    async def _get_or_create_csi_node(self, node: Object) -> Object:
         """The node's CSINode, which is created if it is missing."""
         try:
             return await self._client.get(CSINODES, self._node)
-        except StatusError as refusal:
-            if refusal.code != 404:
+        except StatusError as error:
+            if error.code != 404:
                 raise
         owner = {"apiVersion": "v1", "kind": "Node", "name": self._node, "uid": node["metadata"]["uid"]}
         metadata = {"name": self._node, "ownerReferences": [owner]}
-        made = {"apiVersion": "storage.k8s.io/v1", "kind": "CSINode", "metadata": metadata, "spec": {"drivers": []}}
-        return await self._client.create(CSINODES, made)
+        csi_node = {"apiVersion": "storage.k8s.io/v1", "kind": "CSINode", "metadata": metadata, "spec": {"drivers": []}}
+        return await self._client.create(CSINODES, csi_node)
 
-    async def _write(self, held: Object, drivers: list[Object]) -> Object:
-        metadata = {"resourceVersion": held["metadata"]["resourceVersion"]}
+    async def _write_drivers(self, csi_node: Object, drivers: list[Object]) -> Object:
+        metadata = {"resourceVersion": csi_node["metadata"]["resourceVersion"]}
         return await self._client.patch(
             CSINODES, self._node, document={"metadata": metadata, "spec": {"drivers": drivers}}
         )
@@ -87,8 +89,10 @@ def driver_entry(driver: str, node_id: str, topology: dict[str, str], limit: int
     return {key: value for key, value in entry.items() if value is not None}
 
 
-def node_ids(node: Object, change: Callable[[dict[str, str]], dict[str, str]]) -> Object:
+def node_id_patch(node: Object, change: Callable[[dict[str, str]], dict[str, str]]) -> Object:
     """The metadata patch that applies ``change`` to the annotation with the node's ID for each CSI driver."""
-    text = (node["metadata"].get("annotations") or {}).get(NODE_IDS)
+    text = (node["metadata"].get("annotations") or {}).get(NODE_ID_ANNOTATION)
     ids = change(json.loads(text) if text else {})
-    return {"annotations": {NODE_IDS: json.dumps(ids, separators=(",", ":"), sort_keys=True) if ids else None}}
+    return {
+        "annotations": {NODE_ID_ANNOTATION: json.dumps(ids, separators=(",", ":"), sort_keys=True) if ids else None}
+    }

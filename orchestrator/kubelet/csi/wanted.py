@@ -10,18 +10,18 @@ from typing import Any
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.kubelet.csi.driver import MOUNTS_GROUP, SEVERAL_WRITERS
+from orchestrator.kubelet.csi.driver import CAP_MOUNT_GROUP, CAP_MULTI_WRITER
 from orchestrator.kubelet.pod import Pod
 
 PLUGIN = "kubernetes.io~csi"
-MODES = {"ReadWriteOnce": 1, "ReadOnlyMany": 3, "ReadWriteMany": 5, "ReadWriteOncePod": 1}
+ACCESS_MODES = {"ReadWriteOnce": 1, "ReadOnlyMany": 3, "ReadWriteMany": 5, "ReadWriteOncePod": 1}
 """Access modes by their numbers in CSI."""
-PRECISE_MODES = {"ReadWriteOnce": 7, "ReadWriteOncePod": 6}
+SINGLE_NODE_ACCESS_MODES = {"ReadWriteOnce": 7, "ReadWriteOncePod": 6}
 """The modes for drivers that distinguish between one and several writing pods on a node."""
-INFO = "csi.storage.k8s.io/"
+POD_INFO_PREFIX = "csi.storage.k8s.io/"
 
 
-class Wanted(msgspec.Struct, frozen=True):
+class CsiVolumeSpec(msgspec.Struct, frozen=True):
     """A CSI volume. Its fields refer to Secrets by namespace and name."""
 
     driver: str
@@ -40,13 +40,13 @@ class Wanted(msgspec.Struct, frozen=True):
     expand_secret: tuple[str, str] | None = None
     size: str = "0"
 
-    def target(self, root: Path, uid: str) -> Path:
+    def target_path(self, root: Path, uid: str) -> Path:
         """Where the driver mounts the volume for a pod."""
         if self.block:
             return root / "plugins/kubernetes.io/csi/volumeDevices/publish" / self.name / uid
         return root / "pods" / uid / "volumes" / PLUGIN / self.name / "mount"
 
-    def staging(self, root: Path) -> Path:
+    def staging_path(self, root: Path) -> Path:
         """Where the driver prepares the volume for all pods of the node."""
         csi = root / "plugins/kubernetes.io/csi"
         if self.block:
@@ -62,11 +62,11 @@ def attachment_name(handle: str, driver: str, node: str) -> str:
     return f"csi-{hashlib.sha256(f'{handle}{driver}{node}'.encode()).hexdigest()}"
 
 
-def of_pod(uid: str, volume: Object, namespace: str) -> Wanted:
+def from_inline_volume(uid: str, volume: Object, namespace: str) -> CsiVolumeSpec:
     """An ephemeral inline volume."""
     source = volume["csi"]
     handle = hashlib.sha256(f"{uid}{volume['name']}".encode()).hexdigest()
-    return Wanted(
+    return CsiVolumeSpec(
         source["driver"],
         f"csi-{handle}",
         volume["name"],
@@ -74,18 +74,18 @@ def of_pod(uid: str, volume: Object, namespace: str) -> Wanted:
         read_only=bool(source.get("readOnly")),
         fs_type=source.get("fsType") or "",
         attributes=source.get("volumeAttributes") or {},
-        publish_secret=_secret(source, "nodePublishSecretRef", namespace),
+        publish_secret=_read_secret_ref(source, "nodePublishSecretRef", namespace),
     )
 
 
-def of_volume(found: Object, *, read_only: bool) -> Wanted:
+def from_persistent_volume(persistent_volume: Object, *, read_only: bool) -> CsiVolumeSpec:
     """The CSI volume that a PersistentVolume describes."""
-    spec = found["spec"]
+    spec = persistent_volume["spec"]
     source = spec["csi"]
-    return Wanted(
+    return CsiVolumeSpec(
         source["driver"],
         source["volumeHandle"],
-        found["metadata"]["name"],
+        persistent_volume["metadata"]["name"],
         ephemeral=False,
         modes=tuple(spec.get("accessModes") or ("ReadWriteOnce",)),
         read_only=read_only or bool(source.get("readOnly")),
@@ -93,29 +93,31 @@ def of_volume(found: Object, *, read_only: bool) -> Wanted:
         fs_type=source.get("fsType") or "",
         options=tuple(spec.get("mountOptions") or ()),
         attributes=source.get("volumeAttributes") or {},
-        stage_secret=_secret(source, "nodeStageSecretRef"),
-        publish_secret=_secret(source, "nodePublishSecretRef"),
-        expand_secret=_secret(source, "nodeExpandSecretRef"),
+        stage_secret=_read_secret_ref(source, "nodeStageSecretRef"),
+        publish_secret=_read_secret_ref(source, "nodePublishSecretRef"),
+        expand_secret=_read_secret_ref(source, "nodeExpandSecretRef"),
         size=str((spec.get("capacity") or {}).get("storage", "0")),
     )
 
 
-def _secret(source: Object, field: str, namespace: str = "") -> tuple[str, str] | None:
-    found = source.get(field)
-    return (found.get("namespace") or namespace, found["name"]) if found else None
+def _read_secret_ref(source: Object, field: str, namespace: str = "") -> tuple[str, str] | None:
+    reference = source.get(field)
+    return (reference.get("namespace") or namespace, reference["name"]) if reference else None
 
 
-def capability(wanted: Wanted, supported: Collection[int], group: int | None) -> Any:
+def volume_capability(volume: CsiVolumeSpec, supported: Collection[int], group: int | None) -> Any:
     """The ``VolumeCapability``. ``group`` is the pod's ``fsGroup``, for drivers that apply it themselves."""
     from orchestrator.kubelet.csi import api_pb2 as api
 
-    mode = wanted.modes[0]
-    number = PRECISE_MODES.get(mode, MODES[mode]) if SEVERAL_WRITERS in supported else MODES[mode]
+    mode = volume.modes[0]
+    number = (
+        SINGLE_NODE_ACCESS_MODES.get(mode, ACCESS_MODES[mode]) if CAP_MULTI_WRITER in supported else ACCESS_MODES[mode]
+    )
     access = api.AccessMode(mode=number)
-    if wanted.block:
+    if volume.block:
         return api.VolumeCapability(block=api.Block(), access_mode=access)
-    mount = api.Mount(fs_type=wanted.fs_type, mount_flags=wanted.options)
-    if group is not None and MOUNTS_GROUP in supported:
+    mount = api.Mount(fs_type=volume.fs_type, mount_flags=volume.options)
+    if group is not None and CAP_MOUNT_GROUP in supported:
         mount.volume_mount_group = str(group)
     return api.VolumeCapability(mount=mount, access_mode=access)
 
@@ -123,17 +125,17 @@ def capability(wanted: Wanted, supported: Collection[int], group: int | None) ->
 def pod_info(pod: Pod, *, ephemeral: bool) -> dict[str, str]:
     """What a driver with ``podInfoOnMount`` learns of the pod."""
     return {
-        f"{INFO}pod.name": pod.metadata.name,
-        f"{INFO}pod.namespace": pod.metadata.namespace,
-        f"{INFO}pod.uid": pod.uid,
-        f"{INFO}serviceAccount.name": pod.spec.service_account_name,
-        f"{INFO}ephemeral": "true" if ephemeral else "false",
+        f"{POD_INFO_PREFIX}pod.name": pod.metadata.name,
+        f"{POD_INFO_PREFIX}pod.namespace": pod.metadata.namespace,
+        f"{POD_INFO_PREFIX}pod.uid": pod.uid,
+        f"{POD_INFO_PREFIX}serviceAccount.name": pod.spec.service_account_name,
+        f"{POD_INFO_PREFIX}ephemeral": "true" if ephemeral else "false",
     }
 
 
-def applies_group(wanted: Wanted, policy: str) -> bool:
+def should_apply_fs_group(volume: CsiVolumeSpec, policy: str) -> bool:
     """Whether the kubelet applies the pod's ``fsGroup`` to the volume's files, by the driver's ``fsGroupPolicy``."""
-    if wanted.block or wanted.read_only or policy == "None":
+    if volume.block or volume.read_only or policy == "None":
         return False
-    one_node = any(mode in ("ReadWriteOnce", "ReadWriteOncePod") for mode in wanted.modes)
-    return policy == "File" or bool(wanted.fs_type and one_node)
+    one_node = any(mode in ("ReadWriteOnce", "ReadWriteOncePod") for mode in volume.modes)
+    return policy == "File" or bool(volume.fs_type and one_node)

@@ -15,8 +15,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from actors.log import Log
-from orchestrator.kubelet.devices.ledger import Grant, Ledger
-from orchestrator.kubelet.kept import load, save
+from orchestrator.kubelet.devices.ledger import DeviceAllocation, DeviceLedger
+from orchestrator.kubelet.kept import load_state, save_state
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Device, Mount
 
@@ -26,10 +26,10 @@ if TYPE_CHECKING:
 
 VERSION = "v1beta1"
 SOCKET = "kubelet.sock"
-USUAL_FOLDER = Path("/var/lib/kubelet/device-plugins")
+DEFAULT_PLUGIN_FOLDER = Path("/var/lib/kubelet/device-plugins")
 """Where plugins look for the socket. A pod that mounts this path gets its own node's plugin directory instead."""
 REQUEST_SECONDS = 30.0
-FAILED = "UnexpectedAdmissionError"
+ADMISSION_ERROR = "UnexpectedAdmissionError"
 
 log = Log(name="orchestrator.kubelet")
 
@@ -45,7 +45,7 @@ class DevicePlugins:
         self.version = 0
         """A counter that increases whenever the devices change."""
         self._file = file
-        self._ledger = load(Ledger, file)
+        self._ledger = load_state(DeviceLedger, file)
         self._devices: dict[str, dict[str, bool]] = {}
         """By resource and ID: whether the device is healthy."""
         self._plugins: dict[str, tuple[Channel, Any]] = {}
@@ -54,7 +54,7 @@ class DevicePlugins:
         self._lock = asyncio.Lock()
         self._server: Server | None = None
         self._listener: socket.socket | None = None
-        self._place = -1
+        self._folder_fd = -1
         """The file descriptor of the folder."""
 
     async def open(self) -> None:
@@ -62,38 +62,38 @@ class DevicePlugins:
         if self._listener is not None:
             return
         try:
-            self._listen()
+            self._open_listener()
         except OSError as failure:
             log.warning("device plugins cannot register", folder=str(self.folder), reason=str(failure))
 
-    def _listen(self) -> None:
+    def _open_listener(self) -> None:
         self.folder.mkdir(parents=True, exist_ok=True)
-        for left in self.folder.iterdir():
-            if left.is_socket():
-                left.unlink()
-        self._place = os.open(self.folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+        for stale in self.folder.iterdir():
+            if stale.is_socket():
+                stale.unlink()
+        self._folder_fd = os.open(self.folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         listener = socket.socket(socket.AF_UNIX)
         try:
             listener.setblocking(False)
-            listener.bind(self._path(SOCKET))
+            listener.bind(self._socket_path(SOCKET))
             listener.listen()
         except OSError:
             listener.close()
-            os.close(self._place)
+            os.close(self._folder_fd)
             raise
         self._listener = listener
-        asyncio.get_running_loop().add_reader(listener, self._called)
+        asyncio.get_running_loop().add_reader(listener, self._on_first_connection)
 
-    def _path(self, name: str) -> str:
-        return f"/proc/self/fd/{self._place}/{name}"
+    def _socket_path(self, name: str) -> str:
+        return f"/proc/self/fd/{self._folder_fd}/{name}"
 
-    def _called(self) -> None:
+    def _on_first_connection(self) -> None:
         """Start the gRPC server when the first plugin connects."""
         assert self._listener is not None
         asyncio.get_running_loop().remove_reader(self._listener)
-        self._tasks[""] = asyncio.create_task(self._serve(self._listener), name="device plugins")
+        self._tasks[""] = asyncio.create_task(self._start_grpc_server(self._listener), name="device plugins")
 
-    async def _serve(self, listener: socket.socket) -> None:
+    async def _start_grpc_server(self, listener: socket.socket) -> None:
         from grpclib.server import Server
 
         self._server = Server([self])
@@ -105,7 +105,7 @@ class DevicePlugins:
 
         from orchestrator.kubelet.devices import api_pb2 as api
 
-        handler = Handler(self._register, Cardinality.UNARY_UNARY, api.RegisterRequest, api.Empty)
+        handler = Handler(self._handle_register, Cardinality.UNARY_UNARY, api.RegisterRequest, api.Empty)
         return {f"/{VERSION}.Registration/Register": handler}
 
     async def close(self) -> None:
@@ -122,148 +122,161 @@ class DevicePlugins:
         for channel, _ in self._plugins.values():
             channel.close()
         self._listener.close()
-        os.close(self._place)
+        os.close(self._folder_fd)
         self._tasks, self._plugins, self._server, self._listener = {}, {}, None, None
 
-    async def _register(self, stream: Stream[Any, Any]) -> None:
+    async def _handle_register(self, stream: Stream[Any, Any]) -> None:
         from grpclib.const import Status
         from grpclib.exceptions import GRPCError
 
         from orchestrator.kubelet.devices import api_pb2 as api
 
-        asked: Any = await stream.recv_message()
-        problem = refusal(asked)
-        if problem:
-            raise GRPCError(Status.INVALID_ARGUMENT, problem)
+        request: Any = await stream.recv_message()
+        error = validate_registration(request)
+        if error:
+            raise GRPCError(Status.INVALID_ARGUMENT, error)
         await stream.send_message(api.Empty())
-        resource = asked.resource_name
+        resource = request.resource_name
         log.info("a device plugin registered", resource=resource)
         if (former := self._tasks.pop(resource, None)) is not None:
             former.cancel()
-        self._tasks[resource] = asyncio.create_task(self._follow(asked), name=f"devices {resource}")
+        self._tasks[resource] = asyncio.create_task(self._watch_devices(request), name=f"devices {resource}")
 
-    async def _follow(self, asked: Any) -> None:
+    async def _watch_devices(self, registration: Any) -> None:
         """Keep the plugin's devices current until it ends. Then they are unhealthy."""
         from grpclib.client import Channel, UnaryStreamMethod
 
         from orchestrator.kubelet.devices import api_pb2 as api
 
-        resource, channel = asked.resource_name, Channel(path=self._path(asked.endpoint))
-        self._plugins[resource] = (channel, asked.options)
+        resource, channel = registration.resource_name, Channel(path=self._socket_path(registration.endpoint))
+        self._plugins[resource] = (channel, registration.options)
         if resource not in self._ledger.resources:
             self._ledger.resources.append(resource)
-            save(self._ledger, self._file)
+            save_state(self._ledger, self._file)
         method = UnaryStreamMethod(channel, f"/{VERSION}.DevicePlugin/ListAndWatch", api.Empty, api.DeviceList)
         try:
             async with method.open() as stream:
                 await stream.send_message(api.Empty(), end=True)
-                async for found in stream:
-                    self._set(resource, {one.ID: one.health == "Healthy" for one in found.devices})
+                async for device_list in stream:
+                    self._set_devices(
+                        resource, {device.ID: device.health == "Healthy" for device in device_list.devices}
+                    )
             log.warning("a device plugin has ended", resource=resource)
-        except errors() as failure:
+        except grpc_errors() as failure:
             log.warning("a device plugin is lost", resource=resource, reason=str(failure))
         finally:
             channel.close()
             if self._plugins.get(resource, (None,))[0] is channel:
                 del self._plugins[resource]
-                self._set(resource, dict.fromkeys(self._devices.get(resource, ()), False))
+                self._set_devices(resource, dict.fromkeys(self._devices.get(resource, ()), False))
 
-    def _set(self, resource: str, devices: dict[str, bool]) -> None:
+    def _set_devices(self, resource: str, devices: dict[str, bool]) -> None:
         self._devices[resource] = devices
         self.version += 1
 
-    def amounts(self) -> tuple[dict[str, str], dict[str, str]]:
+    def capacity_and_allocatable(self) -> tuple[dict[str, str], dict[str, str]]:
         """For each resource, the number of all devices (capacity) and the number of healthy ones (allocatable)."""
         known = {resource: self._devices.get(resource, {}) for resource in self._ledger.resources}
         capacity = {resource: str(len(devices)) for resource, devices in known.items()}
         return capacity, {resource: str(sum(devices.values())) for resource, devices in known.items()}
 
-    async def grants(self, uid: str, container: str, wanted: Mapping[str, int]) -> list[Grant]:
+    async def allocate_for_container(
+        self, uid: str, container: str, wanted: Mapping[str, int]
+    ) -> list[DeviceAllocation]:
         """The devices for a container that starts; a restarted one keeps its own. Raises ``RuntimeFailure``."""
-        found = []
+        allocations = []
         for resource, count in wanted.items():
             if resource in self._ledger.resources and count:
                 async with self._lock:
-                    found.append(await self._grant(uid, container, resource, count))
-        return found
+                    allocations.append(await self._allocate_resource(uid, container, resource, count))
+        return allocations
 
-    async def _grant(self, uid: str, container: str, resource: str, count: int) -> Grant:
+    async def _allocate_resource(self, uid: str, container: str, resource: str, count: int) -> DeviceAllocation:
         from orchestrator.kubelet.devices import api_pb2 as api
 
-        held = self._ledger.grant_of(uid, container, resource)
+        allocation = self._ledger.find_allocation(uid, container, resource)
         if resource not in self._plugins:
-            if held is not None:
-                return held
-            raise RuntimeFailure(FAILED, f"Allocate failed due to can't allocate unregistered device {resource}")
+            if allocation is not None:
+                return allocation
+            raise RuntimeFailure(
+                ADMISSION_ERROR, f"Allocate failed due to can't allocate unregistered device {resource}"
+            )
         options = self._plugins[resource][1]
-        if held is None:
-            free = self._ledger.free(resource, self._devices.get(resource, {}))
+        if allocation is None:
+            free = self._ledger.free_devices(resource, self._devices.get(resource, {}))
             if len(free) < count:
                 numbers = f"Requested: {count}, Available: {len(free)}"
-                raise RuntimeFailure(FAILED, f"requested number of devices unavailable for {resource}. {numbers}")
+                raise RuntimeFailure(
+                    ADMISSION_ERROR, f"requested number of devices unavailable for {resource}. {numbers}"
+                )
             if options.get_preferred_allocation_available:
-                free = await self._preferred(resource, free, count)
+                free = await self._sort_by_preference(resource, free, count)
             chosen = api.Ids(devices_ids=free[:count])
             request = api.AllocateRequest(container_requests=[chosen])
-            answer = await self._call(resource, "Allocate", request, api.AllocateResponse)
-            held = read_grant(free[:count], answer.container_responses[0])
-            self._ledger.take(uid, container, resource, held)
-            await asyncio.to_thread(save, self._ledger, self._file)
+            response = await self._call_plugin(resource, "Allocate", request, api.AllocateResponse)
+            allocation = parse_allocation(free[:count], response.container_responses[0])
+            self._ledger.record_allocation(uid, container, resource, allocation)
+            await asyncio.to_thread(save_state, self._ledger, self._file)
         if options.pre_start_required:
-            await self._call(resource, "PreStartContainer", api.Ids(devices_ids=held.devices), api.Empty)
-        return held
+            await self._call_plugin(resource, "PreStartContainer", api.Ids(devices_ids=allocation.devices), api.Empty)
+        return allocation
 
-    async def _preferred(self, resource: str, free: list[str], count: int) -> list[str]:
+    async def _sort_by_preference(self, resource: str, free: list[str], count: int) -> list[str]:
         """The ``free`` devices, with those that the plugin prefers first."""
         from orchestrator.kubelet.devices import api_pb2 as api
 
-        asked = api.PreferredRequest(
+        request = api.PreferredRequest(
             container_requests=[api.Preferred(available_deviceIDs=free, allocation_size=count)]
         )
-        answer = await self._call(resource, "GetPreferredAllocation", asked, api.PreferredResponse)
-        first = [one for each in answer.container_responses for one in each.devices_ids if one in free]
-        return [*first, *(one for one in free if one not in first)]
+        response = await self._call_plugin(resource, "GetPreferredAllocation", request, api.PreferredResponse)
+        preferred = [
+            device
+            for container_response in response.container_responses
+            for device in container_response.devices_ids
+            if device in free
+        ]
+        return [*preferred, *(device for device in free if device not in preferred)]
 
-    async def _call(self, resource: str, method: str, request: Any, reply: Any) -> Any:
+    async def _call_plugin(self, resource: str, method: str, request: Any, reply: Any) -> Any:
         from grpclib.client import UnaryUnaryMethod
 
         channel, _ = self._plugins[resource]
         call = UnaryUnaryMethod(channel, f"/{VERSION}.DevicePlugin/{method}", type(request), reply)
         try:
             return await call(request, timeout=REQUEST_SECONDS)
-        except errors() as failure:
-            raise RuntimeFailure(FAILED, f"{method} failed for {resource}: {failure}") from failure
+        except grpc_errors() as failure:
+            raise RuntimeFailure(ADMISSION_ERROR, f"{method} failed for {resource}: {failure}") from failure
 
     async def release(self, uid: str) -> None:
         """Free the devices of a pod that has ended."""
         if self._ledger.grants.pop(uid, None) is not None:
             with suppress(OSError):
-                await asyncio.to_thread(save, self._ledger, self._file)
+                await asyncio.to_thread(save_state, self._ledger, self._file)
 
 
-def errors() -> tuple[type[Exception], ...]:
+def grpc_errors() -> tuple[type[Exception], ...]:
     """The exceptions that a call of a plugin can raise."""
     from grpclib.exceptions import GRPCError, ProtocolError, StreamTerminatedError
 
     return GRPCError, ProtocolError, StreamTerminatedError, OSError
 
 
-def refusal(asked: Any) -> str:
+def validate_registration(request: Any) -> str:
     """Why a plugin may not register; "" if it may."""
-    if asked.version != VERSION:
-        return f"expected the API version {VERSION}, found {asked.version!r}"
-    domain, slash, name = asked.resource_name.partition("/")
+    if request.version != VERSION:
+        return f"expected the API version {VERSION}, found {request.version!r}"
+    domain, slash, name = request.resource_name.partition("/")
     if not (domain and slash and name) or domain.endswith("kubernetes.io"):
-        return f"expected the name of an extended resource such as example.com/gpu, found {asked.resource_name!r}"
-    if not asked.endpoint or "/" in asked.endpoint or asked.endpoint in (".", "..", SOCKET):
-        return f"expected the name of a socket beside {SOCKET}, found {asked.endpoint!r}"
+        return f"expected the name of an extended resource such as example.com/gpu, found {request.resource_name!r}"
+    if not request.endpoint or "/" in request.endpoint or request.endpoint in (".", "..", SOCKET):
+        return f"expected the name of a socket beside {SOCKET}, found {request.endpoint!r}"
     return ""
 
 
-def read_grant(devices: list[str], answer: Any) -> Grant:
-    return Grant(
+def parse_allocation(devices: list[str], response: Any) -> DeviceAllocation:
+    return DeviceAllocation(
         tuple(devices),
-        dict(answer.envs),
-        tuple(Mount(one.host_path, one.container_path, one.read_only) for one in answer.mounts),
-        tuple(Device(one.host_path, one.container_path, one.permissions) for one in answer.devices),
+        dict(response.envs),
+        tuple(Mount(mount.host_path, mount.container_path, mount.read_only) for mount in response.mounts),
+        tuple(Device(device.host_path, device.container_path, device.permissions) for device in response.devices),
     )

@@ -1,5 +1,5 @@
 """Frees the disk of a node. Called by ``upkeep`` and ``evictor``.
 
-In reading order: ``remains`` (of pods that have ended), ``pulled`` (which images are the cluster's own), ``collector``
+In reading order: ``cleanup`` (of pods that have ended), ``pulled`` (which images are the cluster's own), ``collector``
 (deletes those that are unused).
 """

@@ -10,11 +10,11 @@ from typing import Protocol
 
 from actors import Clock
 from actors.log import Log
-from orchestrator.client.node_images import Image
-from orchestrator.client.node_usage import Disk
-from orchestrator.kubelet.garbage.pulled import Pulled, PulledImages
+from orchestrator.client.node_images import NodeImage
+from orchestrator.client.node_usage import FilesystemStats
+from orchestrator.kubelet.garbage.pulled import PulledImage, PulledImages
 from orchestrator.kubelet.images import ImageStore
-from orchestrator.kubelet.record import Record
+from orchestrator.kubelet.record import PodState
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import FindLogins, Logins
 from orchestrator.kubelet.settings import ImagePolicy
@@ -25,24 +25,25 @@ RECENT_SECONDS = 30.0
 log = Log(name="orchestrator.kubelet")
 
 
-class Store(ImageStore, Protocol):
+class PullingImageStore(ImageStore, Protocol):
     async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str: ...
 
 
 class ImageCollector:
-    """One per node. ``disk`` measures the file system of the images; it returns None if that is on another machine.
+    """The image garbage collector of one node.
 
-    Methods may raise ``RuntimeFailure``.
+    ``disk`` measures the file system of the images; it returns None if that is on another machine. Methods may raise
+    ``RuntimeFailure``.
     """
 
     def __init__(
         self,
         node: str,
-        store: Store,
+        store: PullingImageStore,
         pulled: PulledImages,
         *,
         policy: ImagePolicy,
-        disk: Callable[[], Awaitable[Disk | None]],
+        disk: Callable[[], Awaitable[FilesystemStats | None]],
         clock: Clock,
     ) -> None:
         self._node = node
@@ -54,42 +55,46 @@ class ImageCollector:
 
     async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str:
         """Wraps ``Runtime.ensure_image`` to detect pulls: the runtime asks for credentials only before a pull."""
-        before: dict[str, Image] | None = None
+        before: dict[str, NodeImage] | None = None
 
-        async def look_and_find(name: str) -> Logins:
+        async def snapshot_and_find_logins(name: str) -> Logins:
             nonlocal before
             if before is None:
-                before = await self._listed()
+                before = await self._images_by_id()
             return Logins() if logins is None else await logins(name)
 
-        image_id = await self._store.ensure_image(image, policy, look_and_find)
+        image_id = await self._store.ensure_image(image, policy, snapshot_and_find_logins)
         if before is not None:
-            await self._note_pull(image_id, before.get(image_id))
+            await self._record_pull(image_id, before.get(image_id))
         if (entry := self.pulled.entries.get(image_id)) is not None:
             entry.used_at = self._clock.time()
         return image_id
 
-    async def _note_pull(self, image_id: str, before: Image | None) -> None:
+    async def _record_pull(self, image_id: str, before: NodeImage | None) -> None:
         entries = self.pulled.entries
         if before is not None and image_id not in entries:
             return
-        store, after, now = await self._store.image_store(), (await self._listed()).get(image_id), self._clock.time()
+        store, after, now = (
+            await self._store.image_store(),
+            (await self._images_by_id()).get(image_id),
+            self._clock.time(),
+        )
         names = set(after.names if after else ()) - set(before.names if before else ())
         if before is None:
-            entries[image_id] = Pulled(store, names, now, now)
+            entries[image_id] = PulledImage(store, names, now, now)
         elif image_id in entries:
             entries[image_id].names |= names
         self.pulled.save()
 
-    async def _listed(self) -> dict[str, Image]:
+    async def _images_by_id(self) -> dict[str, NodeImage]:
         return {image.id: image for image in await self._store.images()}
 
-    def note_use(self, records: Iterable[Record]) -> None:
+    def record_image_use(self, records: Iterable[PodState]) -> None:
         """Record the images of this node's containers, running or not, so that other nodes do not delete them."""
         if not self.pulled.entries:
             return
-        seen = (one for record in records for one in record.observed.containers.values())
-        used = self.pulled.used[self._node] = {one.image_id for one in seen}
+        containers = (container for record in records for container in record.observed.containers.values())
+        used = self.pulled.used[self._node] = {container.image_id for container in containers}
         for image_id in used & self.pulled.entries.keys():
             self.pulled.entries[image_id].used_at = self._clock.time()
 
@@ -99,56 +104,58 @@ class ImageCollector:
             return
         policy = self._policy
         async with self.pulled.deleting:
-            left = []
-            for image, entry in await self._candidates():
+            remaining = []
+            for image, entry in await self._deletion_candidates():
                 if not 0 < policy.max_age_seconds < self._clock.time() - entry.used_at:
-                    left.append((image, entry))
+                    remaining.append((image, entry))
                 else:
-                    await self._delete(image, entry)
-            if left and policy.high_percent < 100 and await self._full_percent() >= policy.high_percent:
+                    await self._try_delete_image(image, entry)
+            if remaining and policy.high_percent < 100 and await self._disk_usage_percent() >= policy.high_percent:
                 # Images share layers, so their sizes do not tell what a deletion frees.
-                while left and await self._full_percent() > policy.low_percent:
-                    await self._delete(*left.pop(0))
+                while remaining and await self._disk_usage_percent() > policy.low_percent:
+                    await self._try_delete_image(*remaining.pop(0))
             self.pulled.save()
 
-    async def delete_unused(self, records: Iterable[Record]) -> bool:
+    async def delete_unused(self, records: Iterable[PodState]) -> bool:
         """Delete every image that may be deleted, to avoid evicting pods. Returns whether any was deleted."""
         if not self.pulled.entries:
             return False
-        self.note_use(records)
+        self.record_image_use(records)
         async with self.pulled.deleting:
-            deleted = [await self._delete(image, entry) for image, entry in await self._candidates()]
+            deleted = [await self._try_delete_image(image, entry) for image, entry in await self._deletion_candidates()]
             self.pulled.save()
         return any(deleted)
 
-    async def _full_percent(self) -> float:
+    async def _disk_usage_percent(self) -> float:
         disk = await self.disk()
         return 100 - 100 * disk.available_bytes / disk.capacity_bytes if disk and disk.capacity_bytes else -1.0
 
-    async def _candidates(self) -> list[tuple[Image, Pulled]]:
+    async def _deletion_candidates(self) -> list[tuple[NodeImage, PulledImage]]:
         """The images that the cluster pulled, least recently used first.
 
         Drops the entries of images that are gone or that somebody else has tagged.
         """
         # The entries are copied before the listing, which may lack an image that is pulled meanwhile.
         entries = dict(self.pulled.entries)
-        store, listed = await self._store.image_store(), await self._listed()
-        found = []
+        store, listed = await self._store.image_store(), await self._images_by_id()
+        candidates = []
         for image_id, entry in entries.items():
             if entry.store != store or self.pulled.entries.get(image_id) is not entry:
                 continue
             if image_id in listed and entry.owns(listed[image_id]):
-                found.append((listed[image_id], entry))
+                candidates.append((listed[image_id], entry))
             else:
                 del self.pulled.entries[image_id]
-        return sorted(found, key=lambda pair: (pair[1].used_at, pair[1].pulled_at))
+        return sorted(candidates, key=lambda pair: (pair[1].used_at, pair[1].pulled_at))
 
-    async def _delete(self, image: Image, entry: Pulled) -> bool:
+    async def _try_delete_image(self, image: NodeImage, entry: PulledImage) -> bool:
         """Delete an image; False if it is too recent or in use. The runtime refuses if a foreign container uses it."""
         now = self._clock.time()
         if now - entry.pulled_at < self._policy.min_age_seconds or now - entry.used_at < RECENT_SECONDS:
             return False
-        if self.pulled.entries.get(image.id) is not entry or any(image.id in one for one in self.pulled.used.values()):
+        if self.pulled.entries.get(image.id) is not entry or any(
+            image.id in used_ids for used_ids in self.pulled.used.values()
+        ):
             return False
         try:
             for name in image.names:

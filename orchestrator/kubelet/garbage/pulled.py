@@ -10,13 +10,13 @@ from pathlib import Path
 import msgspec
 
 from actors.log import Log
-from orchestrator.client.node_images import Image
+from orchestrator.client.node_images import NodeImage
 from orchestrator.kubelet.runtime.docker.mirrors import full_name
 
 log = Log(name="orchestrator.kubelet")
 
 
-class Pulled(msgspec.Struct):
+class PulledImage(msgspec.Struct):
     """An image that ``store`` did not have before a pull. ``names`` are those that pulls gave it.
 
     Times are in Unix seconds.
@@ -27,13 +27,15 @@ class Pulled(msgspec.Struct):
     pulled_at: float
     used_at: float
 
-    def owns(self, image: Image) -> bool:
+    def owns(self, image: NodeImage) -> bool:
         """False if somebody else has tagged the image.
 
         An image that lost its tag is listed by its digest, and still counts as ours.
         """
-        repositories = {_repository(name) for name in self.names}
-        return all(name in self.names or ("@" in name and _repository(name) in repositories) for name in image.names)
+        repositories = {_repository_name(name) for name in self.names}
+        return all(
+            name in self.names or ("@" in name and _repository_name(name) in repositories) for name in image.names
+        )
 
 
 class PulledImages:
@@ -47,10 +49,10 @@ class PulledImages:
         self.deleting = asyncio.Lock()
 
     @cached_property
-    def entries(self) -> dict[str, Pulled]:
+    def entries(self) -> dict[str, PulledImage]:
         """The pulled images by image id, as read from the file."""
         try:
-            return msgspec.json.decode(self._file.read_bytes(), type=dict[str, Pulled])
+            return msgspec.json.decode(self._file.read_bytes(), type=dict[str, PulledImage])
         except FileNotFoundError:
             return {}
         except (OSError, msgspec.DecodeError) as failure:
@@ -59,22 +61,22 @@ class PulledImages:
 
     def disown(self, names: Iterable[str]) -> None:
         """Drop the entries of the images with these names or ids, so that they are never garbage collected."""
-        kept = {full_name(name) for name in names}
+        protected = {full_name(name) for name in names}
         for image_id, entry in list(self.entries.items()):
-            if not kept.isdisjoint(map(full_name, (image_id, *entry.names))):
+            if not protected.isdisjoint(map(full_name, (image_id, *entry.names))):
                 del self.entries[image_id]
                 self.save()
 
     def save(self) -> None:
         """Write the file. A failure is only logged, because image deletion must continue when the disk is full."""
-        draft = self._file.with_suffix(".tmp")
+        temp_path = self._file.with_suffix(".tmp")
         try:
-            draft.write_bytes(msgspec.json.encode(self.entries))
-            draft.replace(self._file)
+            temp_path.write_bytes(msgspec.json.encode(self.entries))
+            temp_path.replace(self._file)
         except OSError as failure:
             log.warning("the list of pulled images was not saved", file=str(self._file), reason=str(failure))
 
 
-def _repository(name: str) -> str:
+def _repository_name(name: str) -> str:
     path, slash, last = name.partition("@")[0].rpartition("/")
     return f"{path}{slash}{last.partition(':')[0]}"

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from actors.log import Log
-from orchestrator.kubelet.materials import Materials
+from orchestrator.kubelet.materials import VolumeManager
 from orchestrator.kubelet.phase import is_terminal
-from orchestrator.kubelet.record import Record
+from orchestrator.kubelet.record import PodState
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Runtime
 
 log = Log(name="orchestrator.kubelet")
 
 
-async def remove_remains(records: Iterable[Record], runtime: Runtime, materials: Materials) -> bool:
+async def clean_up_ended_pods(records: Iterable[PodState], runtime: Runtime, volume_manager: VolumeManager) -> bool:
     """Remove the containers, logs and local volumes of ended pods. Returns whether anything was removed.
 
     Only pods whose final status is stored are cleaned up. Static pods never are: without their containers, the next
@@ -23,16 +23,22 @@ async def remove_remains(records: Iterable[Record], runtime: Runtime, materials:
     removed = False
     for record in records:
         observed = record.observed
-        if record.static or record.working or record.finished or observed.alive() or not is_terminal(record.pod()):
+        if (
+            record.static
+            or record.syncing
+            or record.finished
+            or observed.has_running_container()
+            or not is_terminal(record.pod())
+        ):
             continue
         if not observed.containers and observed.sandbox is None:
             continue
         try:
             await runtime.remove_pod(record.uid)
-            await materials.forget(record.uid)
+            await volume_manager.remove_volumes(record.uid)
         except RuntimeFailure as failure:
             log.warning("what an ended pod left was not removed", pod=record.title, reason=failure.message)
         else:
-            observed.see(None)
+            observed.update_from_runtime(None)
             removed = True
     return removed

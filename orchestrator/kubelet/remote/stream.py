@@ -14,11 +14,11 @@ from orchestrator.client.node_frames import (
     Declined,
     Ended,
     NoMoreInput,
-    Open,
+    OpenSessionMessage,
     Sized,
-    begin,
-    frame_of,
-    text_of,
+    build_begin_frame,
+    decode_frame,
+    encode_frame,
 )
 
 BEGIN_SECONDS = 25.0
@@ -30,24 +30,25 @@ class RemoteStream:
         self._socket = socket
         self._ended: Ended | None = None
 
-    async def begin(self, message: Open) -> None:
-        """Raises ``Refused``."""
-        await self._socket.send_str(text_of(begin(message)))
+    async def open_session(self, message: OpenSessionMessage) -> None:
+        """Ask the kubelet to open the session that ``message`` describes. Raises ``Refused``."""
+        await self._socket.send_str(encode_frame(build_begin_frame(message)))
         try:
-            answer = frame_of(await self._socket.receive_str(timeout=BEGIN_SECONDS))
+            reply = decode_frame(await self._socket.receive_str(timeout=BEGIN_SECONDS))
         except (TypeError, TimeoutError, msgspec.DecodeError) as failure:
             raise Refused("failed", f"the kubelet did not open the session: {failure}") from failure
-        if isinstance(answer, Declined):
-            raise Refused(answer.code, answer.text)
-        assert isinstance(answer, Begun), "a kubelet answers with nothing else"
+        if isinstance(reply, Declined):
+            raise Refused(reply.code, reply.text)
+        assert isinstance(reply, Begun), "a kubelet answers with nothing else"
 
     async def output(self) -> AsyncIterator[tuple[int, bytes]]:
-        """Raises ``OSError`` if the connection ends before the session."""
+        """Yield the channel and data of each output frame. Raises ``OSError`` if the connection ends before the
+        session."""
         async for message in self._socket:
             if message.type is aiohttp.WSMsgType.BINARY:
                 yield message.data[0], message.data[1:]
             elif message.type is aiohttp.WSMsgType.TEXT:
-                frame = frame_of(message.data)
+                frame = decode_frame(message.data)
                 if isinstance(frame, Ended):
                     self._ended = frame
                     return
@@ -64,10 +65,10 @@ class RemoteStream:
         await self._socket.send_bytes(bytes((STDIN,)) + data)
 
     async def end_input(self) -> None:
-        await self._socket.send_str(text_of(NoMoreInput()))
+        await self._socket.send_str(encode_frame(NoMoreInput()))
 
     async def resize(self, columns: int, rows: int) -> None:
-        await self._socket.send_str(text_of(Sized(columns, rows)))
+        await self._socket.send_str(encode_frame(Sized(columns, rows)))
 
     async def close(self) -> None:
         await self._socket.close()

@@ -10,10 +10,10 @@ MAX_REQUEST_BYTES = 64 * 1024
 """The size of the buffer for HTTP requests to a simulated container. Older bytes are discarded."""
 STDOUT = 1
 
-Pages = Mapping[str, tuple[int, str]]
+HttpResponses = Mapping[str, tuple[int, str]]
 
 
-class Answered:
+class FinishedSession:
     """A ``Session`` of a program that ended at once with this output."""
 
     def __init__(self, code: int, output: str) -> None:
@@ -40,29 +40,29 @@ class Answered:
         return None
 
 
-class HttpPort:
+class SimulatedHttpConnection:
     """One HTTP connection to a simulated container. ``pages`` is called for each request."""
 
-    def __init__(self, pages: Callable[[], Pages]) -> None:
+    def __init__(self, pages: Callable[[], HttpResponses]) -> None:
         self._pages = pages
-        self._heard = b""
-        self._answers: asyncio.Queue[bytes | None] = asyncio.Queue(MAX_REQUEST_BYTES)
+        self._request_buffer = b""
+        self._responses: asyncio.Queue[bytes | None] = asyncio.Queue(MAX_REQUEST_BYTES)
 
     async def output(self) -> AsyncIterator[tuple[int, bytes]]:
-        while (answer := await self._answers.get()) is not None:
-            yield STDOUT, answer
+        while (response := await self._responses.get()) is not None:
+            yield STDOUT, response
 
     async def finish(self) -> int | None:
         return None
 
     async def input(self, data: bytes) -> None:
-        self._heard = (self._heard + data)[-MAX_REQUEST_BYTES:]
-        while b"\r\n\r\n" in self._heard:
-            head, _, self._heard = self._heard.partition(b"\r\n\r\n")
-            self._answers.put_nowait(answer(head, self._pages()))
+        self._request_buffer = (self._request_buffer + data)[-MAX_REQUEST_BYTES:]
+        while b"\r\n\r\n" in self._request_buffer:
+            head, _, self._request_buffer = self._request_buffer.partition(b"\r\n\r\n")
+            self._responses.put_nowait(build_http_response(head, self._pages()))
 
     async def end_input(self) -> None:
-        self._answers.put_nowait(None)
+        self._responses.put_nowait(None)
 
     async def resize(self, columns: int, rows: int) -> None:
         return None
@@ -71,16 +71,16 @@ class HttpPort:
         return None
 
 
-def answer(head: bytes, pages: Pages) -> bytes:
+def build_http_response(head: bytes, pages: HttpResponses) -> bytes:
     """The HTTP response to a request with the header section ``head``."""
-    words = head.split(b"\r\n", 1)[0].decode("latin-1").split()
-    path = words[1].partition("?")[0] if len(words) > 1 else "/"
-    code, text = page(pages, path)
+    request_line = head.split(b"\r\n", 1)[0].decode("latin-1").split()
+    path = request_line[1].partition("?")[0] if len(request_line) > 1 else "/"
+    code, text = find_page(pages, path)
     reason = HTTPStatus(code).phrase if code in HTTPStatus._value2member_map_ else ""
     body = text.encode()
     lines = (f"HTTP/1.1 {code} {reason}", "Content-Type: text/plain; charset=utf-8", f"Content-Length: {len(body)}")
-    return "\r\n".join((*lines, "", "")).encode() + (b"" if words[:1] == ["HEAD"] else body)
+    return "\r\n".join((*lines, "", "")).encode() + (b"" if request_line[:1] == ["HEAD"] else body)
 
 
-def page(pages: Pages, path: str) -> tuple[int, str]:
+def find_page(pages: HttpResponses, path: str) -> tuple[int, str]:
     return pages.get(path, (404, "404 page not found\n"))

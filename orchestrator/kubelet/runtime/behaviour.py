@@ -13,7 +13,7 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.kubelet.runtime.runtime import Role
+from orchestrator.kubelet.runtime.runtime import ContainerRole
 from orchestrator.kubelet.runtime.stage import Stage
 
 Curve = Callable[[float, float], float]
@@ -75,17 +75,17 @@ class Rule(msgspec.Struct, frozen=True):
 
     def matches(self, image: str, labels: dict[str, str]) -> bool:
         if self.label:
-            found = labels.get(self.label)
-            if found is None or (self.value is not None and found != self.value):
+            label_value = labels.get(self.label)
+            if label_value is None or (self.value is not None and label_value != self.value):
                 return False
         return self.image == "*" or fnmatchcase(image, self.image)
 
 
-def run_seconds(behaviour: Behaviour, role: Role) -> float | None:
+def run_seconds(behaviour: Behaviour, role: ContainerRole) -> float | None:
     """Time from the start of a container to its exit. None: it runs until it is stopped, or ``play`` ends it."""
-    if role is Role.SIDECAR and behaviour is _COMPLETED:
+    if role is ContainerRole.SIDECAR and behaviour is _COMPLETED:
         return None
-    if role is Role.INIT and behaviour.run_seconds is None and behaviour.play is None:
+    if role is ContainerRole.INIT and behaviour.run_seconds is None and behaviour.play is None:
         return 0.0
     return None if behaviour.run_seconds == inf else behaviour.run_seconds
 
@@ -103,7 +103,7 @@ MAX_REMEMBERED = 1024
 """Size of the cache of matches, which is cleared when it is full."""
 
 
-class _Settings(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
+class _RuleDocument(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
     """A rule in a configuration file: the fields of ``Rule`` and those of ``Behaviour`` that are no functions."""
 
     image: str = "*"
@@ -131,7 +131,7 @@ class _Settings(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
 
 def read_rule(document: dict[str, Any]) -> Rule:
     """The rule that a document such as ``{"image": "slow:*", "startSeconds": 2}`` describes. Raises ``ValueError``."""
-    fields = msgspec.structs.asdict(msgspec.convert(document, _Settings))
+    fields = msgspec.structs.asdict(msgspec.convert(document, _RuleDocument))
     image, label, value = fields.pop("image"), fields.pop("label"), fields.pop("value")
     return Rule(Behaviour(**fields), image, label, value)
 
@@ -143,20 +143,20 @@ class Behaviours:
         self._rules = (*rules, *DEFAULT_RULES)
         self._default = default
         self._labels = frozenset(rule.label for rule in self._rules if rule.label)
-        self._found: dict[str | tuple[str, ...], Behaviour] = {}
+        self._cache: dict[str | tuple[str, ...], Behaviour] = {}
 
     def of(self, image: str, labels: dict[str, str]) -> Behaviour:
         key: str | tuple[str, ...] = image
         if not self._labels.isdisjoint(labels):
             key = (image, *[f"={labels[label]}" if label in labels else "" for label in self._labels])
-        found = self._found.get(key)
-        if found is None:
-            if len(self._found) >= MAX_REMEMBERED:
-                self._found.clear()
-            found = self._found[key] = self._first(image, labels)
-        return found
+        behaviour = self._cache.get(key)
+        if behaviour is None:
+            if len(self._cache) >= MAX_REMEMBERED:
+                self._cache.clear()
+            behaviour = self._cache[key] = self._first_match(image, labels)
+        return behaviour
 
-    def _first(self, image: str, labels: dict[str, str]) -> Behaviour:
+    def _first_match(self, image: str, labels: dict[str, str]) -> Behaviour:
         for rule in self._rules:
             if rule.matches(image, labels):
                 return rule.behaviour

@@ -16,7 +16,7 @@ class ImageFailure(RuntimeFailure):
     """The image is not available: ErrImagePull, ErrImageNeverPull or InvalidImageName."""
 
 
-def never_pulled(image: str) -> ImageFailure:
+def never_pull_error(image: str) -> ImageFailure:
     return ImageFailure("ErrImageNeverPull", f'Container image "{image}" is not present with pull policy of Never')
 
 

@@ -12,7 +12,7 @@ MAX_EXEC_OUTPUT = 64 * 1024
 blocks."""
 
 
-async def result_of(session: Session, command: list[str], seconds: float) -> ExecResult:
+async def collect_exec_result(session: Session, command: list[str], seconds: float) -> ExecResult:
     """Wait for the exit status and output of ``command``, then close the session. Raises ``ExecTimeout``."""
     output = bytearray()
     try:

@@ -7,7 +7,7 @@ from functools import lru_cache
 
 from orchestrator.kubelet.runtime.errors import ImageFailure
 
-MAX_NAMES = 1024
+MAX_CACHED_NAMES = 1024
 """The most valid image names that are cached."""
 _LABEL = r"[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?"
 _REGISTRY = rf"(?:{_LABEL}(?:(?:\.{_LABEL})+(?::[0-9]+)?|:[0-9]+)|\[[0-9a-fA-F:]+\](?::[0-9]+)?)"
@@ -17,9 +17,9 @@ MAX_LENGTH = 1024
 """The maximum length of an image name. It is far above that of any valid name, and bounds the regex's run time."""
 
 
-@lru_cache(MAX_NAMES)
-def check_name(image: str) -> None:
-    """Raises ``ImageFailure``."""
+@lru_cache(MAX_CACHED_NAMES)
+def validate_image_name(image: str) -> None:
+    """Check the syntax of an image name. Raises ``ImageFailure``."""
     if len(image) > MAX_LENGTH or not re.fullmatch(_NAME, image, re.ASCII):
-        why = f'couldn\'t parse image name "{image}": invalid reference format'
-        raise ImageFailure("InvalidImageName", f'Failed to apply default image tag "{image}": {why}')
+        reason = f'couldn\'t parse image name "{image}": invalid reference format'
+        raise ImageFailure("InvalidImageName", f'Failed to apply default image tag "{image}": {reason}')

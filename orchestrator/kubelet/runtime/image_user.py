@@ -13,12 +13,12 @@ def check_non_root(user: str, container: str) -> None:
     """
     name = user.partition(":")[0]
     if name and not name.isdecimal():
-        problem = f"image has non-numeric user ({name}), cannot verify user is non-root"
+        reason = f"image has non-numeric user ({name}), cannot verify user is non-root"
     elif not int(name or 0):
-        problem = "image will run as root"
+        reason = "image will run as root"
     else:
         return
-    message = f"container has runAsNonRoot and {problem} (container: {container})"
+    message = f"container has runAsNonRoot and {reason} (container: {container})"
     raise RuntimeFailure("CreateContainerConfigError", message)
 
 

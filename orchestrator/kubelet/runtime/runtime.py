@@ -14,14 +14,14 @@ from typing import Protocol, runtime_checkable
 
 import msgspec
 
-from orchestrator.client.node_usage import Details
-from orchestrator.kubelet.support import Support
+from orchestrator.client.node_usage import CgroupStats
+from orchestrator.kubelet.support import RuntimeSupport
 
 FALLBACK_LINES, FALLBACK_BYTES = 80, 2048
 """The end of a log that is the termination message with ``FallbackToLogsOnError`` (upstream's limits)."""
 
 
-class State(StrEnum):
+class RunState(StrEnum):
     """The state of a container, which is ``CREATED`` until its program runs."""
 
     CREATED = "created"
@@ -46,7 +46,7 @@ class Sandbox(msgspec.Struct, frozen=True, gc=False):
         return (self.ip, self.ipv6) if self.ipv6 else (self.ip,)
 
 
-class Container(msgspec.Struct, frozen=True, gc=False):
+class RuntimeContainer(msgspec.Struct, frozen=True, gc=False):
     """One attempt of a container. Times are in Unix seconds; 0.0 means that it has not happened."""
 
     id: str
@@ -55,7 +55,7 @@ class Container(msgspec.Struct, frozen=True, gc=False):
     attempt: int
     image: str
     image_id: str
-    state: State
+    state: RunState
     created_at: float = 0.0
     started_at: float = 0.0
     finished_at: float = 0.0
@@ -74,10 +74,10 @@ class RuntimePod(msgspec.Struct, frozen=True, gc=False):
     namespace: str
     name: str
     sandbox: Sandbox | None
-    containers: tuple[Container, ...] = ()
+    containers: tuple[RuntimeContainer, ...] = ()
 
 
-class Role(StrEnum):
+class ContainerRole(StrEnum):
     """What a container is in its pod. A sidecar is an init container that keeps running beside the main containers."""
 
     MAIN = "main"
@@ -103,7 +103,7 @@ class Device(msgspec.Struct, frozen=True):
     permissions: str = "rwm"
 
 
-class Processes(StrEnum):
+class PidNamespaceMode(StrEnum):
     """Whose processes a container sees: its own, those of all containers of the pod, or those of the node."""
 
     CONTAINER = "container"
@@ -128,10 +128,10 @@ class ContainerSize(msgspec.Struct, frozen=True):
     memory_bytes: int = 0
 
 
-class Sharing(msgspec.Struct, frozen=True):
-    """Settings that the sandbox and all containers of a pod need alike."""
+class PodSharedSettings(msgspec.Struct, frozen=True):
+    """Settings that the sandbox and all containers of a pod have in common."""
 
-    processes: Processes = Processes.CONTAINER
+    processes: PidNamespaceMode = PidNamespaceMode.CONTAINER
     host_ipc: bool = False
     handler: str = ""
     """The handler of the pod's RuntimeClass; empty for the default."""
@@ -155,7 +155,7 @@ class SandboxConfig(msgspec.Struct, frozen=True):
     host_aliases: tuple[tuple[str, tuple[str, ...]], ...] = ()
     """Addresses with their names, for ``/etc/hosts``."""
     host_network: bool = False
-    sharing: Sharing = Sharing()
+    sharing: PodSharedSettings = PodSharedSettings()
     ports: tuple[HostPort, ...] = ()
     dns_servers: tuple[str, ...] = ()
     dns_searches: tuple[str, ...] = ()
@@ -214,7 +214,7 @@ class ContainerConfig(msgspec.Struct, frozen=True):
     add_capabilities: tuple[str, ...] = ()
     drop_capabilities: tuple[str, ...] = ()
     confinement: Confinement = Confinement()
-    sharing: Sharing = Sharing()
+    sharing: PodSharedSettings = PodSharedSettings()
     target: str = ""
     """The container whose processes an ephemeral container sees."""
     tty: bool = False
@@ -224,7 +224,7 @@ class ContainerConfig(msgspec.Struct, frozen=True):
     stop_signal: str = ""
     termination_message_path: str = "/dev/termination-log"
     termination_message_policy: str = "File"
-    role: Role = Role.MAIN
+    role: ContainerRole = ContainerRole.MAIN
 
 
 class LogOptions(msgspec.Struct, frozen=True):
@@ -239,28 +239,29 @@ class LogOptions(msgspec.Struct, frozen=True):
 
 
 class ExecResult(msgspec.Struct, frozen=True):
-    """``code`` is the exit status. ``output`` contains stdout and stderr, up to a maximum length."""
+    """The result of a command. ``code`` is the exit status. ``output`` contains stdout and stderr, up to a maximum
+    length."""
 
     code: int
     output: bytes
 
 
-class ContainerFigures(msgspec.Struct, frozen=True):
+class ContainerMetrics(msgspec.Struct, frozen=True):
     """Usage of a running container: CPU time since its start, and the working set."""
 
     name: str
     cpu_nanoseconds: int
     memory_bytes: int
     started_at: float
-    details: Details | None = None
+    details: CgroupStats | None = None
 
 
-class PodFigures(msgspec.Struct, frozen=True):
+class PodMetrics(msgspec.Struct, frozen=True):
     uid: str
-    containers: tuple[ContainerFigures, ...]
+    containers: tuple[ContainerMetrics, ...]
 
 
-class Machine(msgspec.Struct, frozen=True):
+class MachineInfo(msgspec.Struct, frozen=True):
     """The capacity and software of a node's machine."""
 
     cpu_millis: int
@@ -323,25 +324,26 @@ EnsureImage = Callable[[str, str, FindLogins | None], Awaitable[str]]
 
 
 @runtime_checkable
-class Resizing(Protocol):
+class ResizableRuntime(Protocol):
     """A runtime that can change the size of a running container."""
 
     async def resize_container(self, container_id: str, size: ContainerSize) -> None:
         """Change the CPU and memory of a running container. May be repeated. Raises ``RuntimeFailure``."""
 
     async def resize_pod(self, pod_uid: str, size: ContainerSize) -> None:
-        """Change what the containers may use together, as ``Sharing.size`` of the sandbox. Raises ``RuntimeFailure``.
+        """Change what the containers may use together, as ``PodSharedSettings.size`` of the sandbox. Raises
+        ``RuntimeFailure``.
 
         Without effect if the runtime does not enforce it.
         """
 
 
 @runtime_checkable
-class Unpacking(Protocol):
+class ImageUnpacker(Protocol):
     """A runtime that can write the files of an image to a directory of the node, for image volumes."""
 
     async def unpack_image(self, image_id: str, folder: Path) -> None:
-        """Raises ``RuntimeFailure``."""
+        """Write the files of an image to ``folder``. Raises ``RuntimeFailure``."""
 
 
 class Runtime(Protocol):
@@ -352,7 +354,7 @@ class Runtime(Protocol):
     """Whether operations may take time. If not, the kubelet calls them in its handler, without a task for each pod."""
     starts: asyncio.Semaphore | None
     """Limits how many sandboxes and containers start at once; None means no limit."""
-    support: Support
+    support: RuntimeSupport
     """Which fields of a pod spec the runtime supports."""
     problem: str
     """Why no container can run now; "" if the runtime works. The node is not ready meanwhile."""
@@ -363,7 +365,7 @@ class Runtime(Protocol):
     async def close(self) -> None:
         """Release all resources. Containers keep running."""
 
-    async def machine(self) -> Machine: ...
+    async def machine(self) -> MachineInfo: ...
 
     async def pods(self) -> list[RuntimePod]:
         """All pods of the node of which a sandbox or container exists."""
@@ -403,6 +405,6 @@ class Runtime(Protocol):
     async def attach(self, container_id: str, *, stdin: bool) -> Session: ...
 
     def logs(self, container_id: str, options: LogOptions) -> AsyncIterator[bytes]:
-        """Yield pieces of whole lines, oldest first. With ``follow`` it continues until the container ends."""
+        """Yield chunks of whole lines, oldest first. With ``follow`` it continues until the container ends."""
 
-    async def figures(self) -> list[PodFigures]: ...
+    async def collect_stats(self) -> list[PodMetrics]: ...

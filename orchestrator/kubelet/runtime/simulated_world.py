@@ -13,26 +13,26 @@ from typing import Any, Protocol
 
 from actors import Clock, Handle
 from orchestrator.kubelet.runtime.behaviour import Behaviours
-from orchestrator.kubelet.runtime.runtime import Machine, Role
+from orchestrator.kubelet.runtime.runtime import ContainerRole, MachineInfo
 from orchestrator.kubelet.runtime.stage import Stage
 
 FIRST_ADDRESS = (10 << 24) | (64 << 16) | 1
-ADDRESSES = (1 << 22) - 2
+ADDRESS_COUNT = (1 << 22) - 2
 """Simulated pods get the four million addresses of 10.64.0.0/10 in turn."""
 IPV6_PREFIX = "fd00:10:64::"
 NODE_ADDRESSES = 256
 """The size of a node's range, as kube-controller-manager assigns it."""
-MEMBERS = 8
+MAX_MEMBERS = 8
 """Each of several control planes of a cluster assigns its own eighth of the addresses, so that they stay unique."""
-DEFAULT_MACHINE = Machine(
+DEFAULT_MACHINE = MachineInfo(
     cpu_millis=32_000, memory_bytes=256 * 1024**3, storage_bytes=1024**4, runtime_version="simulated://1.0"
 )
 
 
-class Looking(Protocol):
-    """A runtime whose ``look`` reports all of its pods as changed."""
+class NotifyingRuntime(Protocol):
+    """A runtime whose ``notify_all_pods`` reports all of its pods as changed."""
 
-    def look(self) -> None: ...
+    def notify_all_pods(self) -> None: ...
 
 
 class SimulatedWorld:
@@ -47,17 +47,17 @@ class SimulatedWorld:
         self.dual_stack = False
         """Whether pods have an IPv6 address too. Then each node has a range of its own, which its Node object names."""
         self._ranges = 0
-        self.runtimes: dict[Looking, None] = {}
+        self.runtimes: dict[NotifyingRuntime, None] = {}
         """The runtimes of nodes with a running kubelet."""
         self.machine = DEFAULT_MACHINE
         """The capacity and software that nodes report if they are created from now on."""
-        share = (ADDRESSES + 2) // MEMBERS
-        self._addresses = share - 2 if member else ADDRESSES
-        self._first_address = FIRST_ADDRESS + member % MEMBERS * share
-        self._addressed = 0
+        share = (ADDRESS_COUNT + 2) // MAX_MEMBERS
+        self._address_count = share - 2 if member else ADDRESS_COUNT
+        self._first_address = FIRST_ADDRESS + member % MAX_MEMBERS * share
+        self._next_address_index = 0
         self._timers: list[tuple[float, int, Callable[[], None]]] = []
         self._sequence = 0
-        self._armed: float | None = None
+        self._armed_for: float | None = None
         self._timer: Handle | None = None
         self._plays: dict[asyncio.Task[None], None] = {}
         """The running coroutines that simulate containers."""
@@ -71,7 +71,7 @@ class SimulatedWorld:
         self.from_logs: set[str] = set()
         """The containers whose termination message falls back to their log."""
         self.playing: dict[str, asyncio.Task[None]] = {}
-        self.roles: dict[str, Role] = {}
+        self.roles: dict[str, ContainerRole] = {}
         """The roles of init containers and sidecars that have not started yet."""
         self.memory_limits: dict[str, int] = {}
         self.used: dict[str, tuple[float, float]] = {}
@@ -86,9 +86,9 @@ class SimulatedWorld:
         """Replace the rules. All kubelets check their pods at once."""
         self._behaviours = behaviours
         for runtime in self.runtimes:
-            runtime.look()
+            runtime.notify_all_pods()
 
-    def play(self, coroutine: Coroutine[Any, Any, None], name: str) -> asyncio.Task[None]:
+    def start_coroutine(self, coroutine: Coroutine[Any, Any, None], name: str) -> asyncio.Task[None]:
         """Run the coroutine of a container as a task that belongs to no actor."""
         loop = asyncio.get_running_loop()
         task = loop.create_task(coroutine, name=f"container {name}", context=contextvars.Context())
@@ -96,7 +96,7 @@ class SimulatedWorld:
         task.add_done_callback(lambda done: self._plays.pop(done, None))
         return task
 
-    async def end_plays(self) -> None:
+    async def cancel_coroutines(self) -> None:
         """Cancel all coroutines that simulate containers."""
         plays = list(self._plays)
         for task in plays:
@@ -105,7 +105,7 @@ class SimulatedWorld:
 
     def next_range(self) -> IPv4Network:
         """The addresses for the pods of one more node. They repeat after 16,384 nodes."""
-        number = self._ranges % ((self._addresses + 2) // NODE_ADDRESSES)
+        number = self._ranges % ((self._address_count + 2) // NODE_ADDRESSES)
         self._ranges += 1
         return IPv4Network((self._first_address - 1 + number * NODE_ADDRESSES, 24))
 
@@ -114,34 +114,34 @@ class SimulatedWorld:
         high, low = divmod(int(IPv4Address(address)), 1 << 16)
         return f"{IPV6_PREFIX}{high:x}:{low:x}"
 
-    def address(self) -> str:
-        number = self._first_address + self._addressed
-        self._addressed = (self._addressed + 1) % self._addresses
+    def allocate_address(self) -> str:
+        number = self._first_address + self._next_address_index
+        self._next_address_index = (self._next_address_index + 1) % self._address_count
         return intern(f"{number >> 24}.{number >> 16 & 255}.{number >> 8 & 255}.{number & 255}")
 
-    def after(self, seconds: float, function: Callable[[], None]) -> None:
+    def call_later(self, seconds: float, function: Callable[[], None]) -> None:
         """Call ``function`` in ``seconds``. Calls for the same time keep their order."""
         self._sequence += 1
-        at = self.clock.monotonic() + seconds
-        heapq.heappush(self._timers, (at, self._sequence, function))
-        self._arm(at)
+        due = self.clock.monotonic() + seconds
+        heapq.heappush(self._timers, (due, self._sequence, function))
+        self._arm_timer(due)
 
-    def _arm(self, at: float) -> None:
-        if self._armed is not None and self._armed <= at:
+    def _arm_timer(self, due: float) -> None:
+        if self._armed_for is not None and self._armed_for <= due:
             return
         self.close()
-        self._armed = at
-        self._timer = self.clock.call_later(max(at - self.clock.monotonic(), 0.0), self._fire)
+        self._armed_for = due
+        self._timer = self.clock.call_later(max(due - self.clock.monotonic(), 0.0), self._fire_due_timers)
 
     def close(self) -> None:
         """Cancel the timer, so that no container changes by itself any more."""
         if self._timer is not None:
             self._timer.cancel()
 
-    def _fire(self) -> None:
+    def _fire_due_timers(self) -> None:
         now = self.clock.monotonic()
-        self._armed = None
+        self._armed_for = None
         while self._timers and self._timers[0][0] <= now:
             heapq.heappop(self._timers)[2]()
         if self._timers:
-            self._arm(self._timers[0][0])
+            self._arm_timer(self._timers[0][0])

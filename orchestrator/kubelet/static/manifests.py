@@ -10,10 +10,10 @@ from typing import Any, NamedTuple
 import msgspec
 
 from orchestrator.api import yamltext
-from orchestrator.api.check import check
-from orchestrator.api.jsontext import TextError
-from orchestrator.api.rules import rules
-from orchestrator.api.schema import schema
+from orchestrator.api.check import check_and_prune
+from orchestrator.api.jsontext import BodyParseError
+from orchestrator.api.rules import find_rules
+from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.pod import CONFIG_HASH, CONFIG_SOURCE
 from orchestrator.kubelet.settings import CRITICAL_PRIORITY
@@ -25,21 +25,21 @@ MAX_FILE_BYTES = 3 * 1024**2
 UID_DIGITS = 32
 PRIORITIES = {"system-cluster-critical": CRITICAL_PRIORITY, "system-node-critical": CRITICAL_PRIORITY + 1000}
 """The priority classes that are known without an API server."""
-STAYS = {"operator": "Exists", "effect": "NoExecute"}
+NO_EXECUTE_TOLERATION = {"operator": "Exists", "effect": "NoExecute"}
 """The toleration that every static pod gets, because evicting its mirror pod for a taint would have no effect."""
 
 FindReference = Callable[[Object], str]
 """The first resource of the API that a pod refers to; "" if there is none."""
 
 
-class Found(NamedTuple):
-    """``pods`` by uid, and a sentence for each problem."""
+class ManifestScan(NamedTuple):
+    """The result of reading the manifests: ``pods`` by uid, and a sentence for each error."""
 
     pods: dict[str, Object]
-    problems: frozenset[str]
+    errors: frozenset[str]
 
 
-class _File(NamedTuple):
+class _ManifestFile(NamedTuple):
     """The state of one manifest file.
 
     ``pods`` come from its last valid text. ``text`` is None if the file was missing at the last scan.
@@ -47,10 +47,10 @@ class _File(NamedTuple):
 
     text: bytes | None = None
     pods: tuple[Object, ...] = ()
-    problem: str = ""
+    error: str = ""
 
 
-class Manifests:
+class ManifestReader:
     """The pods in ``path``, a directory or one file.
 
     Editors save a file in steps, so its pods stay while it is invalid, and for one more scan after it is gone or empty.
@@ -60,35 +60,35 @@ class Manifests:
         self._path = path
         self._node = node
         self._find_reference = find_reference
-        self._files: dict[Path, _File] = {}
+        self._files: dict[Path, _ManifestFile] = {}
 
-    def read(self) -> Found:
-        """Blocking."""
-        problems = set()
+    def read(self) -> ManifestScan:
+        """Scan the manifests and return their pods and errors. Blocking."""
+        errors = set()
         try:
-            self._look()
+            self._scan_files()
         except OSError as failure:
-            problems.add(f"{self._path}: {failure.strerror}")
-        named: dict[tuple[str, str], Object] = {}
+            errors.add(f"{self._path}: {failure.strerror}")
+        by_name: dict[tuple[str, str], Object] = {}
         for path, file in sorted(self._files.items(), key=lambda pair: (pair[1].text is None, pair[0])):
-            if file.problem:
-                problems.add(f"{path}: {file.problem}")
+            if file.error:
+                errors.add(f"{path}: {file.error}")
             for pod in file.pods:
                 meta = pod["metadata"]
-                if named.setdefault((meta["namespace"], meta["name"]), pod) is not pod and file.text is not None:
-                    problems.add(f"{path}: an earlier manifest has the pod {meta['namespace']}/{meta['name']} too")
-        return Found({pod["metadata"]["uid"]: pod for pod in named.values()}, frozenset(problems))
+                if by_name.setdefault((meta["namespace"], meta["name"]), pod) is not pod and file.text is not None:
+                    errors.add(f"{path}: an earlier manifest has the pod {meta['namespace']}/{meta['name']} too")
+        return ManifestScan({pod["metadata"]["uid"]: pod for pod in by_name.values()}, frozenset(errors))
 
-    def _look(self) -> None:
+    def _scan_files(self) -> None:
         listed = filter(_is_manifest, self._path.iterdir()) if self._path.is_dir() else (self._path,)
-        files = {path: file for path in listed if (file := self._file(path)) is not None}
-        for path, held in self._files.items():
-            if path not in files and held.text is not None:
-                files[path] = _File(None, held.pods)
+        files = {path: file for path in listed if (file := self._read_file(path)) is not None}
+        for path, previous in self._files.items():
+            if path not in files and previous.text is not None:
+                files[path] = _ManifestFile(None, previous.pods)
         self._files = files
 
-    def _file(self, path: Path) -> _File | None:
-        held = self._files.get(path, _File())
+    def _read_file(self, path: Path) -> _ManifestFile | None:
+        previous = self._files.get(path, _ManifestFile())
         try:
             if not path.is_file():
                 return None
@@ -97,27 +97,27 @@ class Manifests:
         except FileNotFoundError:
             return None
         except OSError as failure:
-            return _File(b"", held.pods, str(failure.strerror))
+            return _ManifestFile(b"", previous.pods, str(failure.strerror))
         if not text:
             return None
-        if text == held.text:
-            return held
+        if text == previous.text:
+            return previous
         try:
-            return _File(text, tuple(self._pod(one) for one in _documents(text)))
+            return _ManifestFile(text, tuple(self._build_pod(document) for document in _parse_documents(text)))
         except ValueError as failure:
-            return _File(text, held.pods, str(failure))
+            return _ManifestFile(text, previous.pods, str(failure))
 
-    def _pod(self, document: Any) -> Object:
+    def _build_pod(self, document: Any) -> Object:
         """The pod that a document stands for on this node. Raises ``ValueError``."""
         if not isinstance(document, dict) or (document.get("apiVersion"), document.get("kind")) != ("v1", "Pod"):
             raise ValueError("expected an object with apiVersion v1 and kind Pod")
-        checked = check(document, schema().type("", "v1", "Pod"))
+        checked = check_and_prune(document, load_schema().type("", "v1", "Pod"))
         if checked.errors or checked.unknown:
             raise ValueError([*checked.errors, *checked.unknown][0])
-        pod, its = _on_node(checked.obj, self._node), rules("", "Pod")
-        its.default(pod)
-        its.prepare_create(pod)
-        if errors := its.validate(pod):
+        pod, pod_rules = _bind_to_node(checked.obj, self._node), find_rules("", "Pod")
+        pod_rules.default(pod)
+        pod_rules.prepare_create(pod)
+        if errors := pod_rules.validate(pod):
             raise ValueError(str(errors[0]))
         if resource := self._find_reference(pod):
             raise ValueError(f"static pods may not reference {resource}")
@@ -137,26 +137,30 @@ def _is_manifest(path: Path) -> bool:
     return path.suffix.lower() in SUFFIXES and not path.name.startswith((".", "#")) and not path.name.endswith("~")
 
 
-def _documents(text: bytes) -> Iterator[Any]:
+def _parse_documents(text: bytes) -> Iterator[Any]:
     """The documents in a manifest file, with each ``List`` replaced by its items. Raises ``ValueError``."""
     if len(text) > MAX_FILE_BYTES:
         raise ValueError(f"expected at most {MAX_FILE_BYTES} bytes")
     try:
-        documents = list(yamltext.documents(text))
-    except TextError as failure:
+        documents = list(yamltext.parse_documents(text))
+    except BodyParseError as failure:
         raise ValueError(f"neither YAML nor JSON: {failure}") from failure
-    for one in documents:
-        if isinstance(one, dict) and one.get("kind") in ("List", "PodList") and isinstance(one.get("items"), list):
-            for item in one["items"]:
+    for document in documents:
+        if (
+            isinstance(document, dict)
+            and document.get("kind") in ("List", "PodList")
+            and isinstance(document.get("items"), list)
+        ):
+            for item in document["items"]:
                 yield {"apiVersion": "v1", "kind": "Pod", **item} if isinstance(item, dict) else item
         else:
-            yield one
+            yield document
 
 
-def _on_node(given: Object, node: str) -> Object:
+def _bind_to_node(manifest: Object, node: str) -> Object:
     """A copy of the pod for this node, without server-set fields such as those that ``kubectl get -o yaml`` prints."""
-    given = msgspec.json.decode(msgspec.json.encode(given))
-    meta, spec = given.get("metadata") or {}, given.get("spec") or {}
+    manifest = msgspec.json.decode(msgspec.json.encode(manifest))
+    meta, spec = manifest.get("metadata") or {}, manifest.get("spec") or {}
     if not meta.get("name"):
         raise ValueError("metadata.name: Required value")
     metadata = {
@@ -166,7 +170,10 @@ def _on_node(given: Object, node: str) -> Object:
         **({"labels": meta["labels"]} if meta.get("labels") else {}),
     }
     spec["nodeName"] = node
-    spec["tolerations"] = [*(one for one in spec.get("tolerations") or () if one != STAYS), dict(STAYS)]
+    spec["tolerations"] = [
+        *(toleration for toleration in spec.get("tolerations") or () if toleration != NO_EXECUTE_TOLERATION),
+        dict(NO_EXECUTE_TOLERATION),
+    ]
     if spec.get("priorityClassName") in PRIORITIES:
         spec.setdefault("priority", PRIORITIES[spec["priorityClassName"]])
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}

@@ -17,12 +17,12 @@ from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import PODS
 from orchestrator.client.node_usage import PodUsage
-from orchestrator.client.recorder import WARNING, Involved, Recorder
-from orchestrator.kubelet.node_keeper import NodeKeeper
+from orchestrator.client.recorder import WARNING, EventRecorder, InvolvedObject
+from orchestrator.kubelet.node_keeper import NodeReporter
 from orchestrator.kubelet.phase import is_terminal
 from orchestrator.kubelet.pod import CONFIG_MIRROR
-from orchestrator.kubelet.record import Record
-from orchestrator.kubelet.status import Host, pod_status
+from orchestrator.kubelet.record import PodState
+from orchestrator.kubelet.status import HostInfo, pod_status
 from orchestrator.kubelet.status_writer import status_request
 
 RETRY_SECONDS = 2.0
@@ -32,11 +32,20 @@ replace = msgspec.structs.replace
 log = Log(name="orchestrator.kubelet")
 
 
-class Mirrors:
-    """A part of the kubelet's actor. Pods are keyed by namespace and name. One task writes, while there is work."""
+class MirrorPodManager:
+    """Writes the mirror pods of a node, as a part of the kubelet's actor.
+
+    Pods are keyed by namespace and name. One task writes, while there is work.
+    """
 
     def __init__(
-        self, context: Context, client: Client, node: NodeKeeper, host: Host, clock: Clock, recorder: Recorder
+        self,
+        context: Context,
+        client: Client,
+        node: NodeReporter,
+        host: HostInfo,
+        clock: Clock,
+        recorder: EventRecorder,
     ) -> None:
         self._recorder = recorder
         self._context = context
@@ -44,166 +53,172 @@ class Mirrors:
         self._node = node
         self._host = host
         self._clock = clock
-        self._static: dict[str, Record] = {}
-        self._shown: set[str] = set()
+        self._static: dict[str, PodState] = {}
+        self._observed: set[str] = set()
         """The static pods that were observed in the runtime. The status of the others is unknown."""
-        self._held: dict[str, Record] = {}
+        self._mirror_pods: dict[str, PodState] = {}
         """The mirror pods that were last seen in the API server."""
         self._dirty: set[str] = set()
-        self._refusals: dict[str, str] = {}
+        self._last_errors: dict[str, str] = {}
         self._writing = False
 
     # Changes of the node's static pods
 
-    def expect(self, record: Record) -> None:
+    def add_static_pod(self, record: PodState) -> None:
         self._static[record.title] = record
 
-    def show(self, record: Record) -> None:
-        self._shown.add(record.title)
-        self._mark(record.title)
+    def publish_status(self, record: PodState) -> None:
+        self._observed.add(record.title)
+        self._mark_dirty(record.title)
 
-    def withdraw(self, record: Record) -> None:
+    def remove_static_pod(self, record: PodState) -> None:
         del self._static[record.title]
-        self._shown.discard(record.title)
-        self._mark(record.title)
+        self._observed.discard(record.title)
+        self._mark_dirty(record.title)
 
     # Changes of the mirror pods in the API server
 
-    def seen(self, mirror: Record) -> None:
-        held = self._held.get(mirror.title)
-        if held is None or held.uid != mirror.uid or held.revision < mirror.revision:
-            self._held[mirror.title] = mirror
-            self._mark(mirror.title)
+    def on_mirror_updated(self, mirror: PodState) -> None:
+        cached = self._mirror_pods.get(mirror.title)
+        if cached is None or cached.uid != mirror.uid or cached.revision < mirror.revision:
+            self._mirror_pods[mirror.title] = mirror
+            self._mark_dirty(mirror.title)
 
-    def deleted(self, title: str) -> None:
+    def on_pod_deleted(self, title: str) -> None:
         """Handle the deletion of a pod of the node: a mirror pod, or an ordinary pod that held a mirror's name."""
-        if self._held.pop(title, None) is not None or title in self._static:
-            self._mark(title)
+        if self._mirror_pods.pop(title, None) is not None or title in self._static:
+            self._mark_dirty(title)
 
-    def listed(self, uids: Collection[str]) -> None:
+    def on_pods_listed(self, uids: Collection[str]) -> None:
         """Forget the mirror pods that are missing from ``uids``, a complete list of the node's pods."""
-        self._held = {title: one for title, one in self._held.items() if one.uid in uids}
+        self._mirror_pods = {title: mirror for title, mirror in self._mirror_pods.items() if mirror.uid in uids}
         for title in self._static:
-            self._mark(title)
+            self._mark_dirty(title)
 
     # Clients know a static pod by the uid of its mirror.
 
-    def own_uid(self, uid: str) -> str:
-        return next((_hash(one) for one in self._held.values() if one.uid == uid), uid)
+    def static_uid_for(self, uid: str) -> str:
+        return next((_static_pod_uid(mirror) for mirror in self._mirror_pods.values() if mirror.uid == uid), uid)
 
-    def as_mirrors(self, pods: list[PodUsage]) -> list[PodUsage]:
-        uids = {_hash(one): one.uid for one in self._held.values()}
+    def with_mirror_uids(self, pods: list[PodUsage]) -> list[PodUsage]:
+        uids = {_static_pod_uid(mirror): mirror.uid for mirror in self._mirror_pods.values()}
         return [replace(pod, uid=uids.get(pod.uid, pod.uid)) for pod in pods]
 
-    def unreported(self) -> set[str]:
+    def unreported_uids(self) -> set[str]:
         """The uids of static pods whose mirror does not say that they have ended."""
-        return {_hash(one) for one in self._held.values() if not is_terminal(one.pod())}
+        return {_static_pod_uid(mirror) for mirror in self._mirror_pods.values() if not is_terminal(mirror.pod())}
 
-    def _mark(self, title: str) -> None:
+    def _mark_dirty(self, title: str) -> None:
         self._dirty.add(title)
         if not self._writing:
             self._writing = True
-            self._context.task(self._write(), "mirror pods")
+            self._context.task(self._reconcile_dirty(), "mirror pods")
 
-    async def _write(self) -> None:
+    async def _reconcile_dirty(self) -> None:
         try:
             while self._dirty:
                 titles, self._dirty = sorted(self._dirty), set()
-                failed = {title for title in titles if not (self._node.uid and await self._attempt(title))}
+                failed = {title for title in titles if not (self._node.uid and await self._try_reconcile(title))}
                 if failed:
                     self._dirty |= failed
                     await self._clock.sleep(RETRY_SECONDS)
         finally:
             self._writing = False
 
-    async def _attempt(self, title: str) -> bool:
+    async def _try_reconcile(self, title: str) -> bool:
         try:
-            await self._reconcile(title)
+            await self._reconcile_mirror(title)
         except TransportError:
             return False  # The heartbeat already reports that the API server is unreachable.
-        except StatusError as refusal:
+        except StatusError as error:
             # A conflict is not reported: the next watch event resolves it.
-            if refusal.code != 409 and self._refusals.get(title) != refusal.message:
-                self._refusals[title] = refusal.message
-                log.warning("a mirror pod was not written", pod=title, reason=refusal.message)
-                about = Involved("v1", "Node", "", self._node.config.name, uid=self._node.config.name)
-                self._recorder.event(about, WARNING, "FailedMirrorPod", f"{title}: {refusal.message}")
+            if error.code != 409 and self._last_errors.get(title) != error.message:
+                self._last_errors[title] = error.message
+                log.warning("a mirror pod was not written", pod=title, reason=error.message)
+                involved = InvolvedObject("v1", "Node", "", self._node.config.name, uid=self._node.config.name)
+                self._recorder.event(involved, WARNING, "FailedMirrorPod", f"{title}: {error.message}")
             return False
-        self._refusals.pop(title, None)
+        self._last_errors.pop(title, None)
         return True
 
-    async def _reconcile(self, title: str) -> None:
-        static, mirror = self._static.get(title), self._held.get(title)
-        if static is not None and title not in self._shown:
+    async def _reconcile_mirror(self, title: str) -> None:
+        static, mirror = self._static.get(title), self._mirror_pods.get(title)
+        if static is not None and title not in self._observed:
             return
         if mirror is None:
             if static is not None and not static.pod().deleting:
-                await self._create(static)
+                await self._create_mirror(static)
         elif static is None or _is_stale(mirror, static):
-            await self._delete(mirror)
+            await self._delete_mirror(mirror)
         else:
-            await self._update(mirror, static)
+            await self._update_mirror_status(mirror, static)
 
-    async def _create(self, static: Record) -> None:
+    async def _create_mirror(self, static: PodState) -> None:
         pod, node = static.object(), self._node.config.name
         metadata = {key: pod["metadata"][key] for key in ("name", "namespace", "labels") if key in pod["metadata"]}
         metadata["annotations"] = pod["metadata"]["annotations"] | {CONFIG_MIRROR: static.uid}
         owner = {"apiVersion": "v1", "kind": "Node", "name": node, "uid": self._node.uid, "controller": True}
         metadata["ownerReferences"] = [owner]
         body: Object = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod["spec"]}
-        made = await self._client.create(PODS, body)
-        parts, revision = encode(made), int(made["metadata"]["resourceVersion"])
-        self.seen(Record(parts.metadata, parts.status, parts.rest, revision, self._clock.time()))
+        created = await self._client.create(PODS, body)
+        parts, revision = encode(created), int(created["metadata"]["resourceVersion"])
+        self.on_mirror_updated(PodState(parts.metadata, parts.status, parts.rest, revision, self._clock.time()))
 
-    async def _delete(self, mirror: Record) -> None:
+    async def _delete_mirror(self, mirror: PodState) -> None:
         """Delete a mirror pod. The watch event of the deletion triggers the next step; finalizers can delay it."""
         if mirror.pod().metadata.deletion_grace_period_seconds == 0:
             return
         try:
-            await self._client.request(mirror.deletion())
-        except StatusError as refusal:
-            if refusal.code != 404:
+            await self._client.request(mirror.build_delete_request())
+        except StatusError as error:
+            if error.code != 404:
                 raise
-            self._forget(mirror)
+            self._forget_mirror(mirror)
 
-    async def _update(self, mirror: Record, static: Record) -> None:
+    async def _update_mirror_status(self, mirror: PodState, static: PodState) -> None:
         if static.observed.stop_by is not None:
             return
         # Starting from the mirror's status keeps its timestamps and the conditions that other components set.
-        held = mirror.pod()
-        metadata = replace(static.pod().metadata, generation=held.metadata.generation)
-        pod = replace(static.pod(), metadata=metadata, status=held.status)
+        mirror_pod = mirror.pod()
+        metadata = replace(static.pod().metadata, generation=mirror_pod.metadata.generation)
+        pod = replace(static.pod(), metadata=metadata, status=mirror_pod.status)
         status = pod_status(pod, static.observed, self._host, self._clock.time())
-        status["qosClass"] = held.status.get("qosClass") or status["qosClass"]  # Admission may add resource requests.
-        update = mirror.update_to(status)
+        status["qosClass"] = (
+            mirror_pod.status.get("qosClass") or status["qosClass"]
+        )  # Admission may add resource requests.
+        update = mirror.build_status_update(status)
         if update is None:
             return
         try:
             response = await self._client.request(status_request(mirror, update))
-        except StatusError as refusal:
-            if refusal.code == 404:
-                self._forget(mirror)
-            elif refusal.code == 422 and "containerStatuses" in held.status:
+        except StatusError as error:
+            if error.code == 404:
+                self._forget_mirror(mirror)
+            elif error.code == 422 and "containerStatuses" in mirror_pod.status:
                 # The mirror's status is from an earlier run, and the API server does not let those containers run
                 # again.
-                await self._delete(mirror)
+                await self._delete_mirror(mirror)
             else:
                 raise
         else:
-            mirror.written(update.status, response.revision)
+            mirror.record_status_write(update.status, response.revision)
 
-    def _forget(self, mirror: Record) -> None:
-        if self._held.get(mirror.title) is mirror:
-            self.deleted(mirror.title)
+    def _forget_mirror(self, mirror: PodState) -> None:
+        if self._mirror_pods.get(mirror.title) is mirror:
+            self.on_pod_deleted(mirror.title)
 
 
-def _hash(mirror: Record) -> str:
+def _static_pod_uid(mirror: PodState) -> str:
     """The uid of the static pod that this mirror pod represents."""
     return (mirror.pod().metadata.annotations or {})[CONFIG_MIRROR]
 
 
-def _is_stale(mirror: Record, static: Record) -> bool:
+def _is_stale(mirror: PodState, static: PodState) -> bool:
     """Whether the mirror must be created again. A final phase never changes, but a static pod runs again after a
     reboot."""
-    held = mirror.pod()
-    return held.deleting or _hash(mirror) != static.uid or (is_terminal(held) and not is_terminal(static.pod()))
+    mirror_pod = mirror.pod()
+    return (
+        mirror_pod.deleting
+        or _static_pod_uid(mirror) != static.uid
+        or (is_terminal(mirror_pod) and not is_terminal(static.pod()))
+    )

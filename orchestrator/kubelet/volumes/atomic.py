@@ -12,20 +12,20 @@ from pathlib import Path
 
 import msgspec
 
-from orchestrator.kubelet.volumes.ownership import give, own
+from orchestrator.kubelet.volumes.ownership import apply_fs_group, set_file_owner
 
-DATA = "..data"
+DATA_LINK = "..data"
 
 
-class File(msgspec.Struct, frozen=True):
-    """``user`` owns the file; None: the daemon's own user does."""
+class PayloadFile(msgspec.Struct, frozen=True):
+    """One file of a volume. ``user`` owns the file; None: the daemon's own user does."""
 
     content: bytes
     mode: int
     user: int | None = None
 
 
-Payload = dict[str, File]
+Payload = dict[str, PayloadFile]
 """Files by path, relative to the directory."""
 
 
@@ -34,14 +34,14 @@ def write_atomically(directory: Path, payload: Payload, group: int | None = None
 
     ``group`` may read the files in addition to whom their modes allow."""
     directory.mkdir(parents=True, exist_ok=True)
-    current = directory / DATA
-    if current.is_symlink() and _read(current) == {path: file.content for path, file in payload.items()}:
+    current = directory / DATA_LINK
+    if current.is_symlink() and _read_generation(current) == {path: file.content for path, file in payload.items()}:
         return False
     before = os.readlink(current) if current.is_symlink() else ""
     generation = _generation_after(before)
     _write_files(directory / generation, payload)
     if group is not None:
-        own(directory, group, read_only=True)
+        apply_fs_group(directory, group, read_only=True)
     link = directory / "..data_tmp"
     link.unlink(missing_ok=True)
     link.symlink_to(generation)
@@ -57,7 +57,7 @@ def _generation_after(before: str) -> str:
     return f"..gen-{number}"
 
 
-def _read(link: Path) -> dict[str, bytes]:
+def _read_generation(link: Path) -> dict[str, bytes]:
     root = link.resolve()
     return {str(path.relative_to(root)): path.read_bytes() for path in root.rglob("*") if path.is_file()}
 
@@ -72,14 +72,14 @@ def _write_files(folder: Path, payload: Payload) -> None:
         target.write_bytes(file.content)
         target.chmod(file.mode)
         if file.user is not None:
-            give(target, file.user)
+            set_file_owner(target, file.user)
 
 
 def _link_names(directory: Path, names: set[str]) -> None:
-    for held in list(directory.iterdir()):
-        if held.is_symlink() and not held.name.startswith("..") and held.name not in names:
-            held.unlink()
+    for entry in list(directory.iterdir()):
+        if entry.is_symlink() and not entry.name.startswith("..") and entry.name not in names:
+            entry.unlink()
     for name in sorted(names):
         link = directory / name
         if not link.is_symlink():
-            link.symlink_to(f"{DATA}/{name}")
+            link.symlink_to(f"{DATA_LINK}/{name}")

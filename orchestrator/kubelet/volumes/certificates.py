@@ -21,7 +21,7 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import NODES, PODCERTIFICATEREQUESTS, SERVICEACCOUNTS
 from orchestrator.kubelet.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.volumes.trust import certificates_of
+from orchestrator.kubelet.volumes.trust import normalize_chain
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.types import CertificateIssuerPrivateKeyTypes
@@ -32,11 +32,11 @@ POLL_SECONDS = 0.25
 RSA_BITS = {"RSA3072": 3072, "RSA4096": 4096}
 CURVES = {"ECDSAP256": "SECP256R1", "ECDSAP384": "SECP384R1", "ECDSAP521": "SECP521R1"}
 
-Place = tuple[str, str, int]
+CertificateKey = tuple[str, str, int]
 """Identifies a certificate: the pod's uid, the projected volume's name and the index in its ``sources``."""
 
 
-class Credential(msgspec.Struct, frozen=True):
+class PodCredential(msgspec.Struct, frozen=True):
     """A private key and the chain of its certificate, both as PEM."""
 
     key: bytes
@@ -44,7 +44,7 @@ class Credential(msgspec.Struct, frozen=True):
     refresh_at: float
 
 
-class Requested(msgspec.Struct, frozen=True):
+class PendingRequest(msgspec.Struct, frozen=True):
     """A request whose certificate is not issued yet."""
 
     name: str
@@ -52,95 +52,97 @@ class Requested(msgspec.Struct, frozen=True):
 
 
 class PodCertificates:
-    """One per node."""
+    """Requests, caches and renews the certificates of the pods of one node."""
 
     def __init__(self, client: Client, clock: Clock) -> None:
         self._client = client
         self._clock = clock
-        self._issued: dict[Place, Credential] = {}
-        self._requested: dict[Place, Requested] = {}
+        self._issued: dict[CertificateKey, PodCredential] = {}
+        self._pending: dict[CertificateKey, PendingRequest] = {}
 
-    async def credential(self, pod: Pod, volume: str, position: int, body: Object, node: str) -> Credential:
+    async def get_credential(self, pod: Pod, volume: str, position: int, source: Object, node: str) -> PodCredential:
         """The current credential of a source. A renewal does not delay it.
 
         Raises ``RuntimeFailure`` while the first certificate is not issued, or if the signer refuses one.
         """
-        place = (pod.uid, volume, position)
-        held = self._issued.get(place)
-        if held is not None and self._clock.time() < held.refresh_at:
-            return held
+        key = (pod.uid, volume, position)
+        credential = self._issued.get(key)
+        if credential is not None and self._clock.time() < credential.refresh_at:
+            return credential
         try:
-            if place not in self._requested:
-                self._requested[place] = await self._request(pod, body, node)
-            found = await self._wait(pod, place, WAIT_SECONDS if held is None else 0.0)
+            if key not in self._pending:
+                self._pending[key] = await self._create_request(pod, source, node)
+            issued_credential = await self._wait_for_certificate(pod, key, WAIT_SECONDS if credential is None else 0.0)
         except (StatusError, TransportError) as failure:
-            if held is not None:
-                return held
+            if credential is not None:
+                return credential
             raise RuntimeFailure("FailedMount", f"failed to request a certificate: {failure}") from failure
-        if found is not None:
-            self._issued[place] = held = found
-            del self._requested[place]
-        if held is None:
-            name = self._requested[place].name
+        if issued_credential is not None:
+            self._issued[key] = credential = issued_credential
+            del self._pending[key]
+        if credential is None:
+            name = self._pending[key].name
             raise RuntimeFailure("FailedMount", f"PodCertificateRequest {name} is not issued yet")
-        return held
+        return credential
 
-    async def _request(self, pod: Pod, body: Object, node: str) -> Requested:
+    async def _create_request(self, pod: Pod, source: Object, node: str) -> PendingRequest:
         meta, account = pod.metadata, pod.spec.service_account_name or "default"
-        key, proof = await asyncio.to_thread(new_key, body["keyType"])
+        key, proof = await asyncio.to_thread(generate_key, source["keyType"])
         holders = {
             "serviceAccount": await self._client.get(SERVICEACCOUNTS, account, meta.namespace),
             "node": await self._client.get(NODES, node),
         }
-        spec: Object = {"signerName": body["signerName"], "podName": meta.name, "podUID": pod.uid}
+        spec: Object = {"signerName": source["signerName"], "podName": meta.name, "podUID": pod.uid}
         for name, holder in holders.items():
             spec |= {f"{name}Name": holder["metadata"]["name"], f"{name}UID": holder["metadata"]["uid"]}
         spec["stubPKCS10Request"] = base64.b64encode(proof).decode()
-        if body.get("maxExpirationSeconds") is not None:
-            spec["maxExpirationSeconds"] = body["maxExpirationSeconds"]
-        if body.get("userAnnotations"):
-            spec["unverifiedUserAnnotations"] = body["userAnnotations"]
+        if source.get("maxExpirationSeconds") is not None:
+            spec["maxExpirationSeconds"] = source["maxExpirationSeconds"]
+        if source.get("userAnnotations"):
+            spec["unverifiedUserAnnotations"] = source["userAnnotations"]
         owner = {"apiVersion": "v1", "kind": "Pod", "name": meta.name, "uid": pod.uid}
         kind = {"apiVersion": PODCERTIFICATEREQUESTS.api_version, "kind": PODCERTIFICATEREQUESTS.kind}
         metadata = {"generateName": "req-", "namespace": meta.namespace, "ownerReferences": [owner]}
-        made = await self._client.create(PODCERTIFICATEREQUESTS, {**kind, "metadata": metadata, "spec": spec})
-        return Requested(made["metadata"]["name"], key)
+        created = await self._client.create(PODCERTIFICATEREQUESTS, {**kind, "metadata": metadata, "spec": spec})
+        return PendingRequest(created["metadata"]["name"], key)
 
-    async def _wait(self, pod: Pod, place: Place, seconds: float) -> Credential | None:
+    async def _wait_for_certificate(self, pod: Pod, key: CertificateKey, seconds: float) -> PodCredential | None:
         """The credential, or None if it is not issued within ``seconds``. A deleted request is made again."""
-        requested = self._requested[place]
+        pending = self._pending[key]
         deadline = self._clock.monotonic() + seconds
         while True:
             try:
-                held = await self._client.get(PODCERTIFICATEREQUESTS, requested.name, pod.metadata.namespace)
-            except StatusError as refusal:
-                if refusal.code == 404:
-                    del self._requested[place]
+                request = await self._client.get(PODCERTIFICATEREQUESTS, pending.name, pod.metadata.namespace)
+            except StatusError as error:
+                if error.code == 404:
+                    del self._pending[key]
                 raise
-            found = issued(held, requested.key)
-            if found is not None or self._clock.monotonic() >= deadline:
-                return found
+            credential = read_issued_credential(request, pending.key)
+            if credential is not None or self._clock.monotonic() >= deadline:
+                return credential
             await self._clock.sleep(POLL_SECONDS)
 
-    def forget(self, pod_uid: str) -> None:
-        self._issued = {place: held for place, held in self._issued.items() if place[0] != pod_uid}
-        self._requested = {place: held for place, held in self._requested.items() if place[0] != pod_uid}
+    def forget_pod(self, pod_uid: str) -> None:
+        self._issued = {key: credential for key, credential in self._issued.items() if key[0] != pod_uid}
+        self._pending = {key: pending for key, pending in self._pending.items() if key[0] != pod_uid}
 
 
-def issued(request: Object, key: bytes) -> Credential | None:
+def read_issued_credential(request: Object, key: bytes) -> PodCredential | None:
     """The credential of an issued request, None for one that waits. Raises ``RuntimeFailure`` if it was refused."""
     status = request.get("status") or {}
     for condition in status.get("conditions") or ():
         if condition["type"] in ("Denied", "Failed"):
-            why = f"{condition['type'].lower()}, reason={quote(condition.get('reason') or '')}"
-            text = f"PodCertificateRequest {request['metadata']['name']} was {why}, {condition.get('message') or ''}"
+            outcome = f"{condition['type'].lower()}, reason={quote(condition.get('reason') or '')}"
+            text = (
+                f"PodCertificateRequest {request['metadata']['name']} was {outcome}, {condition.get('message') or ''}"
+            )
             raise RuntimeFailure("FailedMount", text)
     if not status.get("certificateChain"):
         return None
-    return Credential(key, certificates_of(status["certificateChain"]), parse_time(status["beginRefreshAt"]))
+    return PodCredential(key, normalize_chain(status["certificateChain"]), parse_time(status["beginRefreshAt"]))
 
 
-def new_key(kind: str) -> tuple[bytes, bytes]:
+def generate_key(key_type: str) -> tuple[bytes, bytes]:
     """A private key as PEM, and an empty certificate request (DER) that proves its possession."""
     from cryptography import x509
     from cryptography.hazmat.primitives import hashes, serialization
@@ -148,10 +150,10 @@ def new_key(kind: str) -> tuple[bytes, bytes]:
 
     key: CertificateIssuerPrivateKeyTypes
     digest: Any = hashes.SHA256()
-    if kind in RSA_BITS:
-        key = rsa.generate_private_key(65537, RSA_BITS[kind])
-    elif kind in CURVES:
-        key = ec.generate_private_key(getattr(ec, CURVES[kind])())
+    if key_type in RSA_BITS:
+        key = rsa.generate_private_key(65537, RSA_BITS[key_type])
+    elif key_type in CURVES:
+        key = ec.generate_private_key(getattr(ec, CURVES[key_type])())
     else:
         key, digest = ed25519.Ed25519PrivateKey.generate(), None
     proof = x509.CertificateSigningRequestBuilder().subject_name(x509.Name([])).sign(key, digest)

@@ -12,40 +12,40 @@ from pathlib import Path
 from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import EnsureImage, FindLogins, Runtime, Unpacking
-from orchestrator.kubelet.volumes.removal import Remove
+from orchestrator.kubelet.runtime.runtime import EnsureImage, FindLogins, ImageUnpacker, Runtime
+from orchestrator.kubelet.volumes.removal import RemoveDirectory
 
 log = Log(name="orchestrator.kubelet")
 
 
 class ImageVolumes:
-    """One per node. ``folder`` holds the unpacked images, ``volumes`` the volumes of all pods."""
+    """The image volumes of one node. ``folder`` holds the unpacked images, ``volumes`` the volumes of all pods."""
 
     def __init__(
-        self, runtime: Runtime, folder: Path, volumes: Path, remove: Remove, ensure: EnsureImage | None = None
+        self, runtime: Runtime, folder: Path, volumes: Path, remove: RemoveDirectory, ensure: EnsureImage | None = None
     ) -> None:
-        self._ensure = ensure
+        self._ensure_image = ensure
         self._runtime = runtime
         self._folder = folder
         self._volumes = volumes
         self._remove = remove
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
 
     async def prepare(self, link: Path, source: Object, logins: FindLogins) -> None:
         """Create ``link``, a symbolic link to the unpacked image, unless it exists. Raises ``RuntimeFailure``."""
         if await asyncio.to_thread(link.is_symlink):
             return
-        if not isinstance(self._runtime, Unpacking):
+        if not isinstance(self._runtime, ImageUnpacker):
             raise RuntimeFailure("FailedMount", f"the {self._runtime.name} runtime has no image volumes")
-        ensure = self._ensure or self._runtime.ensure_image
+        ensure = self._ensure_image or self._runtime.ensure_image
         image = await ensure(source["reference"], source.get("pullPolicy") or "Always", logins)
-        async with self._turn:
+        async with self._lock:
             files = self._folder / image.removeprefix("sha256:")
             if not files.exists():
-                await self._unpack(self._runtime, image, files)
-            await asyncio.to_thread(_link, link, files)
+                await self._unpack_image(self._runtime, image, files)
+            await asyncio.to_thread(_create_symlink, link, files)
 
-    async def _unpack(self, runtime: Unpacking, image: str, files: Path) -> None:
+    async def _unpack_image(self, runtime: ImageUnpacker, image: str, files: Path) -> None:
         """Unpack an image into a temporary directory and then rename it, so that ``files`` is never incomplete."""
         draft = files.with_name(f".{files.name}")
         await self._remove(draft)
@@ -53,22 +53,22 @@ class ImageVolumes:
         await runtime.unpack_image(image, draft)
         draft.rename(files)
 
-    async def clean(self) -> None:
+    async def remove_unused_images(self) -> None:
         """Delete the images that no pod uses."""
         if not self._folder.exists():
             return
-        async with self._turn:
-            for files in await asyncio.to_thread(self._unused):
+        async with self._lock:
+            for files in await asyncio.to_thread(self._list_unused_images):
                 try:
                     await self._remove(files)
                 except (RuntimeFailure, OSError) as failure:
                     log.warning("the files of an image were not deleted", path=str(files), reason=str(failure))
 
-    def _unused(self) -> list[Path]:
+    def _list_unused_images(self) -> list[Path]:
         used = {link.readlink() for link in self._volumes.glob("*/volumes/*") if link.is_symlink()}
         return [files for files in self._folder.iterdir() if files not in used]
 
 
-def _link(link: Path, files: Path) -> None:
+def _create_symlink(link: Path, files: Path) -> None:
     link.parent.mkdir(parents=True, exist_ok=True)
     link.symlink_to(files, target_is_directory=True)

@@ -12,16 +12,16 @@ from pathlib import Path
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
-from orchestrator.kubelet.downward import Place
-from orchestrator.kubelet.mountinfo import mounted_below, read_mounts
+from orchestrator.kubelet.downward import PodPlacement
+from orchestrator.kubelet.mountinfo import mount_points_below, read_mounts
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.volumes.ownership import own
+from orchestrator.kubelet.volumes.ownership import apply_fs_group
 
 SHARED_MEMORY = Path("/dev/shm")
 COMMAND_SECONDS = 10.0
 
 
-def memory_size(source: Object, place: Place) -> int:
+def memory_volume_size(source: Object, place: PodPlacement) -> int:
     """The size limit of an ``emptyDir``, at most the memory that the node has for pods.
 
     Raises ``RuntimeFailure`` for huge pages, which nodes do not offer.
@@ -29,11 +29,11 @@ def memory_size(source: Object, place: Place) -> int:
     if source["medium"] != "Memory":
         raise RuntimeFailure("FailedMount", f"emptyDir volumes of medium {source['medium']} are not supported")
     limit = source.get("sizeLimit")
-    wanted = int(Quantity.parse(str(limit)).milli()) // 1000 if limit else 0
-    return min(wanted or place.memory_bytes, place.memory_bytes)
+    requested_bytes = int(Quantity.parse(str(limit)).milli()) // 1000 if limit else 0
+    return min(requested_bytes or place.memory_bytes, place.memory_bytes)
 
 
-def make_memory(folder: Path, size_bytes: int, group: int | None, shared_memory: Path = SHARED_MEMORY) -> None:
+def create_memory_volume(folder: Path, size_bytes: int, group: int | None, shared_memory: Path = SHARED_MEMORY) -> None:
     """Create the volume if it does not exist. Raises ``RuntimeFailure`` if this machine offers no memory volumes."""
     if folder.is_mount() or folder.is_symlink():
         return
@@ -43,48 +43,49 @@ def make_memory(folder: Path, size_bytes: int, group: int | None, shared_memory:
         command = ["mount", "-t", "tmpfs", "-o", options, "podium", str(folder)]
         if subprocess.run(command, capture_output=True, timeout=COMMAND_SECONDS).returncode == 0:
             if group is not None:
-                own(folder, group, read_only=False)
+                apply_fs_group(folder, group, read_only=False)
             return
     folder.rmdir()
     if not shared_memory.is_dir():
         raise RuntimeFailure("FailedMount", f"expected {shared_memory} or the permission to mount a tmpfs")
     uid, name = folder.parts[-3], folder.name
-    place = shared_memory / f"podium-{uid}-{name}"
-    place.mkdir(exist_ok=True)
-    place.chmod(0o1777)
+    backing_directory = shared_memory / f"podium-{uid}-{name}"
+    backing_directory.mkdir(exist_ok=True)
+    backing_directory.chmod(0o1777)
     if group is not None:
-        own(place, group, read_only=False)
-    folder.symlink_to(place)
+        apply_fs_group(backing_directory, group, read_only=False)
+    folder.symlink_to(backing_directory)
 
 
-def release_nodes(data_dir: Path) -> list[Path]:
-    """``release_memory`` for all pods of all nodes of a data directory."""
-    return [folder for pod in data_dir.glob("nodes/*/volumes/*") for folder in release_memory(pod)]
+def release_all_memory_volumes(data_dir: Path) -> list[Path]:
+    """Free the memory volumes of all pods of all nodes of a data directory. Returns the directories that remain to be
+    deleted."""
+    return [folder for pod in data_dir.glob("nodes/*/volumes/*") for folder in release_memory_volumes(pod)]
 
 
-def unmount_nodes(data_dir: Path) -> None:
+def unmount_node_volumes(data_dir: Path) -> None:
     """Unmount all that is mounted below the directories of the nodes, such as volumes of CSI drivers.
 
     Raises ``RuntimeFailure`` if something remains, because deleting the directories would delete its files.
     """
     nodes = (data_dir / "nodes").resolve()
-    for folder in mounted_below(nodes, read_mounts()):
+    for folder in mount_points_below(nodes, read_mounts()):
         subprocess.run(["umount", "--lazy", folder], capture_output=True, timeout=COMMAND_SECONDS)
-    left = mounted_below(nodes, read_mounts())
-    if left:
-        raise RuntimeFailure("RemoveFailed", f"{left[0]} is still mounted")
+    still_mounted = mount_points_below(nodes, read_mounts())
+    if still_mounted:
+        raise RuntimeFailure("RemoveFailed", f"{still_mounted[0]} is still mounted")
 
 
-def release_memory(root: Path, shared_memory: Path = SHARED_MEMORY) -> list[Path]:
+def release_memory_volumes(root: Path, shared_memory: Path = SHARED_MEMORY) -> list[Path]:
     """Free the memory of all volumes of a pod, whose directory is ``root``.
 
     Returns directories in shared memory that remain to be deleted. They may have files of other users.
     """
-    for folder in mounted_below(root, read_mounts()):
+    for folder in mount_points_below(root, read_mounts()):
         subprocess.run(["umount", "--lazy", folder], capture_output=True, timeout=COMMAND_SECONDS)
-    found = []
+    directories = []
     for link in root.glob("volumes/*"):
         if link.is_symlink() and link.readlink().parent == shared_memory:
-            found.append(link.readlink())
+            directories.append(link.readlink())
             link.unlink()
-    return found
+    return directories

@@ -14,12 +14,12 @@ import msgspec
 from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.csi.root import KubeletRoot
-from orchestrator.kubelet.mountinfo import is_mounted, mounted_below, read_mounts
+from orchestrator.kubelet.mountinfo import is_mounted, mount_points_below, read_mounts
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.volumes.patience import check
+from orchestrator.kubelet.volumes.patience import check_mount_responds
 
 PLUGIN = "kubernetes.io~nfs"
-HELPER = "mount.nfs"
+MOUNT_HELPER = "mount.nfs"
 MOUNT_SECONDS = 60.0
 UNMOUNT_SECONDS = 5.0
 KILL_SECONDS = 1.0
@@ -27,7 +27,7 @@ KILL_SECONDS = 1.0
 log = Log(name="orchestrator.kubelet")
 
 
-class Export(msgspec.Struct, frozen=True):
+class NfsExport(msgspec.Struct, frozen=True):
     """A directory of an NFS server."""
 
     server: str
@@ -40,43 +40,45 @@ class Export(msgspec.Struct, frozen=True):
         return f"{server}:{self.path}"
 
 
-def export_of(source: Object, options: tuple[str, ...] = (), *, read_only: bool = False) -> Export:
+def parse_export(source: Object, options: tuple[str, ...] = (), *, read_only: bool = False) -> NfsExport:
     """The export that an ``nfs`` volume source names. ``options`` are the ``mountOptions`` of a PersistentVolume."""
     read_only = read_only or bool(source.get("readOnly"))
-    return Export(source["server"], source["path"], (*options, *(("ro",) if read_only else ())))
+    return NfsExport(source["server"], source["path"], (*options, *(("ro",) if read_only else ())))
 
 
-class Run(Protocol):
+class CommandRunner(Protocol):
     async def __call__(self, *command: str, seconds: float) -> tuple[int, str]:
         """Run a command and return its exit status and output. The status is -1 if it takes longer than ``seconds``."""
 
 
 class NfsVolumes:
-    """One per node."""
+    """Mounts and unmounts the NFS volumes of one node."""
 
-    def __init__(self, root: KubeletRoot, run: Run | None = None) -> None:
+    def __init__(self, root: KubeletRoot, run: CommandRunner | None = None) -> None:
         self._pods = root.real / "pods"
         self._run = run or run_program
 
-    def _folder(self, uid: str, name: str) -> Path:
+    def _mount_path(self, uid: str, name: str) -> Path:
         return self._pods / uid / "volumes" / PLUGIN / name
 
-    async def prepare(self, uid: str, name: str, export: Export) -> None:
+    async def prepare(self, uid: str, name: str, export: NfsExport) -> None:
         """Mount the export unless it is mounted. Raises ``RuntimeFailure``."""
-        folder = self._folder(uid, name)
+        folder = self._mount_path(uid, name)
         if await asyncio.to_thread(is_mounted, folder):
             return
         await asyncio.to_thread(folder.mkdir, parents=True, exist_ok=True)
         options = ("-o", ",".join(export.options)) if export.options else ()
-        code, said = await self._run("mount", "-t", "nfs", *options, export.device, str(folder), seconds=MOUNT_SECONDS)
+        code, output = await self._run(
+            "mount", "-t", "nfs", *options, export.device, str(folder), seconds=MOUNT_SECONDS
+        )
         if code:
-            hint = "" if shutil.which(HELPER) else f" (there is no {HELPER}; Debian: nfs-common)"
-            raise RuntimeFailure("FailedMount", f"mount of {export.device} failed: {said}{hint}")
+            hint = "" if shutil.which(MOUNT_HELPER) else f" (there is no {MOUNT_HELPER}; Debian: nfs-common)"
+            raise RuntimeFailure("FailedMount", f"mount of {export.device} failed: {output}{hint}")
 
-    async def find(self, uid: str, name: str) -> Path:
+    async def find_mount_point(self, uid: str, name: str) -> Path:
         """The mount point of a pod's volume. Raises ``RuntimeFailure`` if the server does not answer."""
-        folder = self._folder(uid, name)
-        await check(folder)
+        folder = self._mount_path(uid, name)
+        await check_mount_responds(folder)
         return folder
 
     async def release(self, uid: str) -> None:
@@ -84,13 +86,13 @@ class NfsVolumes:
         parent = self._pods / uid / "volumes" / PLUGIN
         if not os.path.isdir(parent):  # noqa: ASYNC240
             return
-        for point in mounted_below(parent, await asyncio.to_thread(read_mounts)):
-            code, said = await self._run("umount", point, seconds=UNMOUNT_SECONDS)
+        for mount_point in mount_points_below(parent, await asyncio.to_thread(read_mounts)):
+            code, output = await self._run("umount", mount_point, seconds=UNMOUNT_SECONDS)
             if code:
-                code, said = await self._run("umount", "--force", "--lazy", point, seconds=UNMOUNT_SECONDS)
+                code, output = await self._run("umount", "--force", "--lazy", mount_point, seconds=UNMOUNT_SECONDS)
             if code:
-                log.warning("an NFS volume is still mounted", path=point, reason=said)
-        await asyncio.to_thread(_remove_empty, parent)
+                log.warning("an NFS volume is still mounted", path=mount_point, reason=output)
+        await asyncio.to_thread(_remove_mount_points, parent)
 
 
 async def run_program(*command: str, seconds: float) -> tuple[int, str]:
@@ -113,7 +115,7 @@ async def run_program(*command: str, seconds: float) -> tuple[int, str]:
     return program.returncode or 0, output.decode(errors="replace").strip()
 
 
-def _remove_empty(parent: Path) -> None:
+def _remove_mount_points(parent: Path) -> None:
     """Remove the mount points. One with files is still mounted and stays."""
     with suppress(OSError):
         for folder in parent.iterdir():

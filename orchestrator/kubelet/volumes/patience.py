@@ -14,65 +14,65 @@ from typing import TypeVar
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
-ANSWER_SECONDS = 5.0
+TIMEOUT_SECONDS = 5.0
 
 Result = TypeVar("Result")
 
-_stuck: dict[Path, threading.Thread] = {}
+_stuck_threads: dict[Path, threading.Thread] = {}
 """The threads that did not end in time, by mount. There is at most one for each."""
 
 
-async def within(mount: Path, work: Callable[[], Result], seconds: float = ANSWER_SECONDS) -> Result:
+async def run_with_timeout(mount: Path, work: Callable[[], Result], seconds: float = TIMEOUT_SECONDS) -> Result:
     """The result of ``work``, which uses the files of ``mount``. Raises ``RuntimeFailure`` if it takes too long, or if
     an earlier one still runs."""
-    held = _stuck.get(mount)
-    if held is not None and held.is_alive():
-        raise _silent(mount)
-    _stuck.pop(mount, None)
+    stuck_thread = _stuck_threads.get(mount)
+    if stuck_thread is not None and stuck_thread.is_alive():
+        raise _unresponsive_mount_error(mount)
+    _stuck_threads.pop(mount, None)
     loop = asyncio.get_running_loop()
-    answer: asyncio.Future[Result] = loop.create_future()
+    future: asyncio.Future[Result] = loop.create_future()
 
-    def run() -> None:
+    def run_work() -> None:
         try:
             result = work()
         except Exception as failure:
-            _tell(loop, _fail, answer, failure)
+            _call_in_loop(loop, _set_exception, future, failure)
         else:
-            _tell(loop, _finish, answer, result)
+            _call_in_loop(loop, _set_result, future, result)
 
-    thread = threading.Thread(target=run, name=f"files of {mount.name}", daemon=True)
+    thread = threading.Thread(target=run_work, name=f"files of {mount.name}", daemon=True)
     thread.start()
     try:
         async with asyncio.timeout(seconds):
-            return await answer
+            return await future
     except TimeoutError:
-        _stuck[mount] = thread
-        raise _silent(mount) from None
+        _stuck_threads[mount] = thread
+        raise _unresponsive_mount_error(mount) from None
 
 
-async def check(mount: Path) -> None:
-    """Raises ``RuntimeFailure`` if the file system of ``mount`` does not answer."""
+async def check_mount_responds(mount: Path) -> None:
+    """Check that the file system of ``mount`` responds. Raises ``RuntimeFailure`` if it does not."""
     try:
-        await within(mount, lambda: os.stat(mount))
+        await run_with_timeout(mount, lambda: os.stat(mount))
     except OSError as failure:
         raise RuntimeFailure("FailedMount", f"{mount}: {failure.strerror}") from failure
 
 
-def _silent(mount: Path) -> RuntimeFailure:
+def _unresponsive_mount_error(mount: Path) -> RuntimeFailure:
     return RuntimeFailure("FailedMount", f"the file system mounted at {mount} does not answer")
 
 
-def _tell(loop: asyncio.AbstractEventLoop, *call: object) -> None:
+def _call_in_loop(loop: asyncio.AbstractEventLoop, *call: object) -> None:
     function, *arguments = call
     if not loop.is_closed():
         loop.call_soon_threadsafe(function, *arguments)  # type: ignore[arg-type]
 
 
-def _finish(answer: asyncio.Future[Result], result: Result) -> None:
-    if not answer.done():
-        answer.set_result(result)
+def _set_result(future: asyncio.Future[Result], result: Result) -> None:
+    if not future.done():
+        future.set_result(result)
 
 
-def _fail(answer: asyncio.Future[Result], failure: Exception) -> None:
-    if not answer.done():
-        answer.set_exception(failure)
+def _set_exception(future: asyncio.Future[Result], failure: Exception) -> None:
+    if not future.done():
+        future.set_exception(failure)

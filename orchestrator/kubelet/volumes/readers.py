@@ -7,8 +7,11 @@ from typing import NamedTuple
 from orchestrator.apimachinery.encoded import Object
 
 
-class Readers(NamedTuple):
-    """``group`` is the pod's ``fsGroup``. ``user`` is set if all containers run as the same user."""
+class VolumeAccess(NamedTuple):
+    """The group and user that access a pod's volumes.
+
+    ``group`` is the pod's ``fsGroup``. ``user`` is set if all containers run as the same user.
+    """
 
     group: int | None = None
     user: int | None = None
@@ -16,17 +19,22 @@ class Readers(NamedTuple):
     """Whether a volume is left alone whose root directory already has the right group and mode."""
 
 
-NOBODY = Readers()
+DEFAULT_ACCESS = VolumeAccess()
 
 
-def readers_of(spec: Object) -> Readers:
-    pod = spec.get("securityContext") or {}
+def read_volume_access(spec: Object) -> VolumeAccess:
+    pod_context = spec.get("securityContext") or {}
     containers = [
-        one for field in ("containers", "initContainers", "ephemeralContainers") for one in spec.get(field) or ()
+        container
+        for field in ("containers", "initContainers", "ephemeralContainers")
+        for container in spec.get(field) or ()
     ]
-    users = {(one.get("securityContext") or {}).get("runAsUser", pod.get("runAsUser")) for one in containers}
-    return Readers(
-        pod.get("fsGroup"),
+    users = {
+        (container.get("securityContext") or {}).get("runAsUser", pod_context.get("runAsUser"))
+        for container in containers
+    }
+    return VolumeAccess(
+        pod_context.get("fsGroup"),
         users.pop() if len(users) == 1 else None,
-        pod.get("fsGroupChangePolicy") == "OnRootMismatch",
+        pod_context.get("fsGroupChangePolicy") == "OnRootMismatch",
     )

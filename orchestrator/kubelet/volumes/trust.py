@@ -12,28 +12,28 @@ from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.selectors import from_label_selector
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
-BLOCK = re.compile(r"-----BEGIN CERTIFICATE-----(.*?)-----END CERTIFICATE-----", re.DOTALL)
-LINE = 64
+PEM_BLOCK = re.compile(r"-----BEGIN CERTIFICATE-----(.*?)-----END CERTIFICATE-----", re.DOTALL)
+PEM_LINE_LENGTH = 64
 
 
-def trust_anchors(source: Object, bundles: Iterable[Object]) -> bytes:
+def collect_trust_anchors(source: Object, bundles: Iterable[Object]) -> bytes:
     """The certificates of the bundles that the source names or selects, each once, as PEM.
 
     Raises ``RuntimeFailure`` if there is no such bundle, unless the source is optional.
     """
-    found = [bundle for bundle in bundles if _selects(source, bundle)]
-    if found:
-        return _normalized(bundle["spec"]["trustBundle"] for bundle in found)
+    selected = [bundle for bundle in bundles if _selects_bundle(source, bundle)]
+    if selected:
+        return _merge_certificates(bundle["spec"]["trustBundle"] for bundle in selected)
     if source.get("optional"):
         return b""
     if source.get("name"):
-        why = f"clustertrustbundle.certificates.k8s.io {quote(source['name'])} not found"
+        message = f"clustertrustbundle.certificates.k8s.io {quote(source['name'])} not found"
     else:
-        why = "combination of signerName and labelSelector matched zero ClusterTrustBundles"
-    raise RuntimeFailure("FailedMount", why)
+        message = "combination of signerName and labelSelector matched zero ClusterTrustBundles"
+    raise RuntimeFailure("FailedMount", message)
 
 
-def _selects(source: Object, bundle: Object) -> bool:
+def _selects_bundle(source: Object, bundle: Object) -> bool:
     metadata = bundle["metadata"]
     if source.get("name"):
         return bool(metadata["name"] == source["name"])
@@ -43,17 +43,17 @@ def _selects(source: Object, bundle: Object) -> bool:
     return from_label_selector(source.get("labelSelector")).matches(metadata.get("labels") or {})
 
 
-def _normalized(texts: Iterable[str]) -> bytes:
+def _merge_certificates(texts: Iterable[str]) -> bytes:
     """The distinct certificates in ``texts`` as PEM, sorted, without comments and other blocks."""
-    anchors = {base64.b64decode(block) for text in texts for block in BLOCK.findall(text)}
-    return "".join(map(_pem, sorted(anchors))).encode()
+    anchors = {base64.b64decode(block) for text in texts for block in PEM_BLOCK.findall(text)}
+    return "".join(map(_encode_pem, sorted(anchors))).encode()
 
 
-def certificates_of(text: str) -> bytes:
+def normalize_chain(text: str) -> bytes:
     """The certificates of a chain in their order, without comments."""
-    return "".join(_pem(base64.b64decode(block)) for block in BLOCK.findall(text)).encode()
+    return "".join(_encode_pem(base64.b64decode(block)) for block in PEM_BLOCK.findall(text)).encode()
 
 
-def _pem(anchor: bytes) -> str:
-    lines = textwrap.wrap(base64.b64encode(anchor).decode(), LINE)
+def _encode_pem(anchor: bytes) -> str:
+    lines = textwrap.wrap(base64.b64encode(anchor).decode(), PEM_LINE_LENGTH)
     return "\n".join(["-----BEGIN CERTIFICATE-----", *lines, "-----END CERTIFICATE-----", ""])

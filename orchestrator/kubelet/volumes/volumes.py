@@ -8,9 +8,9 @@ from pathlib import Path
 
 from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client.node_usage import Disk
-from orchestrator.kubelet.devices.plugins import USUAL_FOLDER
-from orchestrator.kubelet.downward import Place
+from orchestrator.client.node_usage import FilesystemStats
+from orchestrator.kubelet.devices.plugins import DEFAULT_PLUGIN_FOLDER
+from orchestrator.kubelet.downward import PodPlacement
 from orchestrator.kubelet.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.figures import disk_usage
@@ -18,17 +18,17 @@ from orchestrator.kubelet.runtime.runtime import FindLogins
 from orchestrator.kubelet.volumes.atomic import write_atomically
 from orchestrator.kubelet.volumes.claimed import ClaimedVolumes
 from orchestrator.kubelet.volumes.image import ImageVolumes
-from orchestrator.kubelet.volumes.memory import make_memory, memory_size, release_memory
-from orchestrator.kubelet.volumes.mounts import Mounts
-from orchestrator.kubelet.volumes.ownership import Regroup, own
-from orchestrator.kubelet.volumes.payload import volume_payload
-from orchestrator.kubelet.volumes.readers import Readers, readers_of
-from orchestrator.kubelet.volumes.removal import Remove, remove_plainly
-from orchestrator.kubelet.volumes.sources import Sources
+from orchestrator.kubelet.volumes.memory import create_memory_volume, memory_volume_size, release_memory_volumes
+from orchestrator.kubelet.volumes.mounts import VolumeMounter
+from orchestrator.kubelet.volumes.ownership import ApplyFsGroup, apply_fs_group
+from orchestrator.kubelet.volumes.payload import build_volume_payload
+from orchestrator.kubelet.volumes.readers import VolumeAccess, read_volume_access
+from orchestrator.kubelet.volumes.removal import RemoveDirectory, remove_directory
+from orchestrator.kubelet.volumes.sources import VolumeSources
 
 log = Log(name="orchestrator.kubelet")
 
-FILES = ("configMap", "secret", "downwardAPI", "projected")
+FILE_VOLUME_TYPES = ("configMap", "secret", "downwardAPI", "projected")
 
 HOST_PATH_TYPES: dict[str, tuple[str, Callable[[Path], bool]]] = {
     "DirectoryOrCreate": ("directory", Path.is_dir),
@@ -42,22 +42,26 @@ HOST_PATH_TYPES: dict[str, tuple[str, Callable[[Path], bool]]] = {
 """The name of each ``hostPath.type`` in messages, and its check."""
 
 
-class Volumes:
-    """Volumes are in ``<root>/<pod uid>/volumes/<name>``. Those elsewhere (hostPath, claims) are never removed."""
+class PodVolumes:
+    """Creates, locates and removes the volumes of the pods of one node.
+
+    Volumes are in ``<root>/<pod uid>/volumes/<name>``. Volumes elsewhere (hostPath, claims) are never removed.
+    """
 
     def __init__(
         self,
         root: Path,
-        sources: Sources,
-        remove: Remove = remove_plainly,
+        sources: VolumeSources,
+        remove: RemoveDirectory = remove_directory,
         plugins: Path | None = None,
         images: ImageVolumes | None = None,
-        mounts: Mounts | None = None,
-        regroup: Regroup | None = None,
+        mounts: VolumeMounter | None = None,
+        regroup: ApplyFsGroup | None = None,
     ) -> None:
-        """``plugins`` is the node's directory that replaces the fixed hostPath of device plugins.
+        """Manage the volumes below ``root``.
 
-        Without ``mounts`` there are no volumes of CSI drivers and NFS servers.
+        ``plugins`` is the node's directory that replaces the fixed hostPath of device plugins. Without ``mounts`` there
+        are no volumes of CSI drivers and NFS servers.
         """
         self._images = images
         self.mounts = mounts
@@ -68,22 +72,22 @@ class Volumes:
         self._claimed = ClaimedVolumes(sources, regroup)
         self._regroup = regroup
 
-    async def prepare(self, pod: Pod, spec: Object, place: Place, logins: FindLogins | None = None) -> None:
+    async def prepare(self, pod: Pod, spec: Object, place: PodPlacement, logins: FindLogins | None = None) -> None:
         """Create all volumes of a pod, or update their files. Raises ``RuntimeFailure``."""
-        readers = readers_of(spec)
+        readers = read_volume_access(spec)
         for volume in spec.get("volumes") or ():
             try:
                 if "image" in volume and self._images is not None and logins is not None:
-                    await self._images.prepare(self._folder(pod.uid, volume["name"]), volume["image"], logins)
+                    await self._images.prepare(self._volume_path(pod.uid, volume["name"]), volume["image"], logins)
                 else:
-                    await self._prepare_one(pod, volume, place, readers)
+                    await self._prepare_volume(pod, volume, place, readers)
             except (RuntimeFailure, OSError) as failure:
                 raise mount_failure(volume["name"], failure) from failure
 
-    async def _prepare_one(self, pod: Pod, volume: Object, place: Place, readers: Readers) -> None:
-        folder = self._folder(pod.uid, volume["name"])
-        if any(kind in volume for kind in FILES):
-            payload = await volume_payload(pod, volume, place, self._sources, readers)
+    async def _prepare_volume(self, pod: Pod, volume: Object, place: PodPlacement, readers: VolumeAccess) -> None:
+        folder = self._volume_path(pod.uid, volume["name"])
+        if any(kind in volume for kind in FILE_VOLUME_TYPES):
+            payload = await build_volume_payload(pod, volume, place, self._sources, readers)
             await asyncio.to_thread(write_atomically, folder, payload, readers.group)
         elif "hostPath" in volume:
             await self._prepare_host_path(volume)
@@ -92,22 +96,22 @@ class Volumes:
         elif "persistentVolumeClaim" in volume or "ephemeral" in volume:
             await self._claimed.prepare(pod, volume, readers)
         elif "emptyDir" in volume:
-            await self._prepare_empty(folder, volume["emptyDir"] or {}, place, readers.group)
+            await self._prepare_empty_dir(folder, volume["emptyDir"] or {}, place, readers.group)
         else:
             kind = next((key for key in volume if key != "name"), "")
             raise RuntimeFailure("FailedMount", f"volumes of kind {kind!r} are not supported")
 
-    async def _prepare_empty(self, folder: Path, source: Object, place: Place, group: int | None) -> None:
-        new = group is not None and not await asyncio.to_thread(folder.exists)
+    async def _prepare_empty_dir(self, folder: Path, source: Object, place: PodPlacement, group: int | None) -> None:
+        is_new = group is not None and not await asyncio.to_thread(folder.exists)
         if source.get("medium"):
-            await asyncio.to_thread(make_memory, folder, memory_size(source, place), group)
+            await asyncio.to_thread(create_memory_volume, folder, memory_volume_size(source, place), group)
         else:
-            await asyncio.to_thread(_make_empty, folder, group)
-        if new and group is not None and self._regroup is not None:
+            await asyncio.to_thread(_create_empty_dir, folder, group)
+        if is_new and group is not None and self._regroup is not None:
             await self._regroup(folder, group, False)
 
     async def _prepare_host_path(self, volume: Object) -> None:
-        path, mounts = self._host_path(volume), self.mounts
+        path, mounts = self._resolve_host_path(volume), self.mounts
         if mounts is not None and mounts.root.real_path(volume["hostPath"]["path"]) is not None:
             await asyncio.to_thread(mounts.root.prepare)
             if mounts.csi is not None:
@@ -115,60 +119,61 @@ class Volumes:
         await asyncio.to_thread(_check_host_path, volume["hostPath"] | {"path": path})
 
     def pod_folder(self, uid: str) -> Path:
-        """The directory of a pod's files, which ``forget`` removes."""
+        """The directory of a pod's files, which ``remove_pod_volumes`` removes."""
         return self._root / uid
 
-    async def find(self, pod: Pod, spec: Object, name: str) -> Path:
+    async def find_path(self, pod: Pod, spec: Object, name: str) -> Path:
         """The path of a prepared volume."""
-        volume = next((one for one in spec.get("volumes") or () if one["name"] == name), None)
+        volume = next((candidate for candidate in spec.get("volumes") or () if candidate["name"] == name), None)
         if volume is None:
             raise RuntimeFailure("CreateContainerConfigError", f'volume "{name}" is not defined by the pod')
         if "hostPath" in volume:
-            return Path(self._host_path(volume))
-        if self.mounts is not None and (path := await self.mounts.find(pod, spec, volume)) is not None:
+            return Path(self._resolve_host_path(volume))
+        if self.mounts is not None and (path := await self.mounts.find_mount_point(pod, spec, volume)) is not None:
             return path
         if "persistentVolumeClaim" in volume or "ephemeral" in volume:
-            return await self._claimed.find(pod, volume)
-        return self._folder(pod.uid, name)
+            return await self._claimed.find_path(pod, volume)
+        return self._volume_path(pod.uid, name)
 
-    async def usage(self, pod: Pod, spec: Object, volume: Object) -> Disk:
+    async def measure_usage(self, pod: Pod, spec: Object, volume: Object) -> FilesystemStats:
         """The usage of a prepared volume. Raises ``RuntimeFailure`` and ``OSError``."""
-        if self.mounts is not None and (found := await self.mounts.usage(pod, volume)) is not None:
-            return found
-        return await asyncio.to_thread(disk_usage, await self.find(pod, spec, volume["name"]))
+        if self.mounts is not None and (usage := await self.mounts.measure_usage(pod, volume)) is not None:
+            return usage
+        return await asyncio.to_thread(disk_usage, await self.find_path(pod, spec, volume["name"]))
 
-    def _host_path(self, volume: Object) -> str:
+    def _resolve_host_path(self, volume: Object) -> str:
         """The real path of a hostPath volume. The kubelet's plugin and CSI paths map to this node's directories."""
         path: str = volume["hostPath"]["path"]
-        if self._plugins is not None and Path(path) == USUAL_FOLDER:
+        if self._plugins is not None and Path(path) == DEFAULT_PLUGIN_FOLDER:
             return str(self._plugins)
-        own = self.mounts.root.real_path(path) if self.mounts is not None else None
-        return path if own is None else str(own)
+        node_path = self.mounts.root.real_path(path) if self.mounts is not None else None
+        return path if node_path is None else str(node_path)
 
-    async def share(self, path: Path) -> None:
+    async def make_shared_mount(self, path: Path) -> None:
         """Prepare a directory of the node for mount propagation. Raises ``RuntimeFailure``."""
         if self.mounts is not None:
-            await asyncio.to_thread(self.mounts.root.share, path)
+            await asyncio.to_thread(self.mounts.root.enable_mount_propagation, path)
 
     async def release(self, pod_uid: str) -> None:
-        """Unmount the volumes of a pod whose containers have ended. ``find`` mounts them again for new containers."""
+        """Unmount the volumes of a pod whose containers have ended. ``find_path`` mounts them again for new
+        containers."""
         if self.mounts is not None:
             await self.mounts.release(pod_uid)
 
-    async def forget(self, pod_uid: str) -> None:
-        self._sources.forget(pod_uid)
-        self._claimed.forget(pod_uid)
+    async def remove_pod_volumes(self, pod_uid: str) -> None:
+        self._sources.forget_pod(pod_uid)
+        self._claimed.forget_pod(pod_uid)
         await self.release(pod_uid)
         try:
-            for folder in await asyncio.to_thread(release_memory, self._root / pod_uid):
+            for folder in await asyncio.to_thread(release_memory_volumes, self._root / pod_uid):
                 await self._remove(folder)
             await self._remove(self._root / pod_uid)
             if self._images is not None:
-                await self._images.clean()
+                await self._images.remove_unused_images()
         except (RuntimeFailure, OSError) as failure:
             log.warning("the volumes of a pod were not deleted", uid=pod_uid, reason=str(failure))
 
-    def _folder(self, uid: str, name: str) -> Path:
+    def _volume_path(self, uid: str, name: str) -> Path:
         return self._root / uid / "volumes" / name
 
 
@@ -177,7 +182,7 @@ def mount_failure(volume: str, failure: RuntimeFailure | OSError) -> RuntimeFail
     return RuntimeFailure("FailedMount", f'MountVolume.SetUp failed for volume "{volume}" : {reason}')
 
 
-def _make_empty(folder: Path, group: int | None) -> None:
+def _create_empty_dir(folder: Path, group: int | None) -> None:
     """Create a world-writable directory under a temporary name and rename it, so ``folder`` is never half set up."""
     if folder.exists():
         return
@@ -185,7 +190,7 @@ def _make_empty(folder: Path, group: int | None) -> None:
     draft.mkdir(parents=True, exist_ok=True)
     draft.chmod(0o777)
     if group is not None:
-        own(draft, group, read_only=False)
+        apply_fs_group(draft, group, read_only=False)
     draft.rename(folder)
 
 

@@ -9,12 +9,15 @@ from threading import Lock
 from orchestrator.proxy.nftables import worker
 
 
-class Loader:
-    """Blocking: call it in a thread. The worker process exits when this process does, because its pipe closes."""
+class NftWorkerClient:
+    """Sends commands to the libnftables worker process. Blocking: call it in a thread.
+
+    The worker process exits when this process does, because its pipe closes.
+    """
 
     def __init__(self) -> None:
         self._process: subprocess.Popen[bytes] | None = None
-        self._ended = False
+        self._worker_unavailable = False
         """Whether libnftables is missing or its worker process has failed. The ``nft`` program is used instead."""
         self._lock = Lock()
 
@@ -25,7 +28,7 @@ class Loader:
         that.
         """
         with self._lock:
-            if self._ended:
+            if self._worker_unavailable:
                 return None
             if self._process is None:
                 self._process = subprocess.Popen(
@@ -40,11 +43,11 @@ class Loader:
             assert process.stdin is not None
             assert process.stdout is not None
             try:
-                worker.send(process.stdin.fileno(), commands.encode())
-                answer = worker.receive(process.stdout.fileno())
+                worker.send_message(process.stdin.fileno(), commands.encode())
+                response = worker.receive_message(process.stdout.fileno())
             except BrokenPipeError:
-                answer = None
-            if answer is None:
-                self._ended = True
+                response = None
+            if response is None:
+                self._worker_unavailable = True
                 return None
-            return answer.decode(errors="replace")
+            return response.decode(errors="replace")

@@ -10,13 +10,13 @@ from __future__ import annotations
 import ctypes
 import os
 
-NAME = "libnftables.so.1"
-LENGTH = 4
+LIBRARY_NAME = "libnftables.so.1"
+HEADER_BYTES = 4
 
 
 def open_library() -> ctypes.CDLL:
     """Load libnftables. Raises ``OSError`` if it is not installed, as where ``nft`` was linked with it statically."""
-    library = ctypes.CDLL(NAME)
+    library = ctypes.CDLL(LIBRARY_NAME)
     pointer = ctypes.c_void_p
     library.nft_ctx_new.argtypes, library.nft_ctx_new.restype = [ctypes.c_uint32], pointer
     library.nft_ctx_free.argtypes = [pointer]
@@ -27,7 +27,7 @@ def open_library() -> ctypes.CDLL:
     return library
 
 
-def execute(library: ctypes.CDLL, commands: bytes) -> bytes:
+def execute_commands(library: ctypes.CDLL, commands: bytes) -> bytes:
     """Execute the commands as one transaction. Returns the first line of the error; empty on success."""
     context = library.nft_ctx_new(0)
     try:
@@ -41,19 +41,19 @@ def execute(library: ctypes.CDLL, commands: bytes) -> bytes:
         library.nft_ctx_free(context)
 
 
-def send(descriptor: int, text: bytes) -> None:
-    rest = memoryview(len(text).to_bytes(LENGTH, "big") + text)
-    while rest:
-        rest = rest[os.write(descriptor, rest) :]
+def send_message(descriptor: int, text: bytes) -> None:
+    unsent = memoryview(len(text).to_bytes(HEADER_BYTES, "big") + text)
+    while unsent:
+        unsent = unsent[os.write(descriptor, unsent) :]
 
 
-def receive(descriptor: int) -> bytes | None:
+def receive_message(descriptor: int) -> bytes | None:
     """Read one message. Returns None if the other side has closed the pipe."""
-    size = _read(descriptor, LENGTH)
-    return None if size is None else _read(descriptor, int.from_bytes(size, "big"))
+    size = _read_exactly(descriptor, HEADER_BYTES)
+    return None if size is None else _read_exactly(descriptor, int.from_bytes(size, "big"))
 
 
-def _read(descriptor: int, size: int) -> bytes | None:
+def _read_exactly(descriptor: int, size: int) -> bytes | None:
     parts = []
     while size:
         part = os.read(descriptor, size)
@@ -66,8 +66,8 @@ def _read(descriptor: int, size: int) -> bytes | None:
 
 def main() -> None:
     library = open_library()
-    while (commands := receive(0)) is not None:
-        send(1, execute(library, commands))
+    while (commands := receive_message(0)) is not None:
+        send_message(1, execute_commands(library, commands))
 
 
 if __name__ == "__main__":

@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from orchestrator.proxy.errors import RulesError
-from orchestrator.proxy.nftables.bridges import Bridges
-from orchestrator.proxy.nftables.kernel import Table
+from orchestrator.proxy.nftables.bridges import BridgeNetfilter
+from orchestrator.proxy.nftables.kernel import NftablesTable
 from orchestrator.proxy.nftables.ruleset import Ruleset
 
 
 class PodFilter:
-    def __init__(self, table: Table, bridges: Bridges) -> None:
+    def __init__(self, table: NftablesTable, bridges: BridgeNetfilter) -> None:
         self._table = table
         self._bridges = bridges
 
-    async def put(self, rules: Ruleset | None, pods: Iterable[str]) -> None:
-        await self._table.put(rules or Ruleset())
-        missing = self._bridges.expose(pods)
+    async def install_rules(self, rules: Ruleset | None, pods: Iterable[str]) -> None:
+        await self._table.set_rules(rules or Ruleset())
+        missing = self._bridges.enable_for_pods(pods)
         if missing:
             raise RulesError(f"no network of this machine has the pod at {missing[0]}")

@@ -10,7 +10,7 @@ import msgspec
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.view import View
 
-ENDED = ("Succeeded", "Failed")
+TERMINAL_PHASES = ("Succeeded", "Failed")
 
 
 class NamedPort(msgspec.Struct, frozen=True, gc=False):
@@ -19,7 +19,7 @@ class NamedPort(msgspec.Struct, frozen=True, gc=False):
     number: int
 
 
-class Pod(msgspec.Struct, frozen=True):
+class PolicyPod(msgspec.Struct, frozen=True):
     """A running pod with an address of its own."""
 
     namespace: str
@@ -29,26 +29,28 @@ class Pod(msgspec.Struct, frozen=True):
     ports: tuple[NamedPort, ...] = ()
 
 
-def pod_of(view: View) -> Pod | None:
+def read_policy_pod(view: View) -> PolicyPod | None:
     """The pod's data for the rules; None if the pod has ended, has no address yet, or uses the host network."""
     status = view.status
     spec = view.spec
-    if spec.get("hostNetwork") or status.get("phase") in ENDED:
+    if spec.get("hostNetwork") or status.get("phase") in TERMINAL_PHASES:
         return None
-    addresses = tuple(one["ip"] for one in status.get("podIPs") or () if one.get("ip"))
+    addresses = tuple(pod_ip["ip"] for pod_ip in status.get("podIPs") or () if pod_ip.get("ip"))
     if not addresses and status.get("podIP"):
         addresses = (status["podIP"],)
     if not addresses:
         return None
-    return Pod(view.namespace, labels_of(view.labels), addresses, tuple(_named_ports(spec)))
+    return PolicyPod(view.namespace, sort_labels(view.labels), addresses, tuple(_iter_named_ports(spec)))
 
 
-def labels_of(labels: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
+def sort_labels(labels: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
     return tuple(sorted(labels.items()))
 
 
-def _named_ports(spec: Object) -> Iterator[NamedPort]:
-    sidecars = [each for each in spec.get("initContainers") or () if each.get("restartPolicy") == "Always"]
+def _iter_named_ports(spec: Object) -> Iterator[NamedPort]:
+    sidecars = [
+        container for container in spec.get("initContainers") or () if container.get("restartPolicy") == "Always"
+    ]
     containers: list[Any] = [*(spec.get("containers") or ()), *sidecars]
     for container in containers:
         for port in container.get("ports") or ():

@@ -9,7 +9,7 @@ from orchestrator.apimachinery.encoded import Object
 ALL_PORTS = (0, 65535)
 
 
-def split(ports: Iterable[Object]) -> tuple[str, list[tuple[str, str]]]:
+def split_policy_ports(ports: Iterable[Object]) -> tuple[str, list[tuple[str, str]]]:
     """The match for all ports given by number ("" if there are none), and the named ports as (protocol, name)."""
     numbers: dict[str, list[tuple[int, int]]] = {}
     named: dict[tuple[str, str], None] = {}
@@ -22,22 +22,24 @@ def split(ports: Iterable[Object]) -> tuple[str, list[tuple[str, str]]]:
         else:
             numbers.setdefault(protocol, []).append((value, port.get("endPort") or value))
     elements = [
-        f"{protocol.lower()} . {_range(*found)}" for protocol, ranges in numbers.items() for found in merged(ranges)
+        f"{protocol.lower()} . {_format_range(*port_range)}"
+        for protocol, ranges in numbers.items()
+        for port_range in merge_port_ranges(ranges)
     ]
     match = f"meta l4proto . th dport {{ {', '.join(elements)} }}" if elements else ""
     return match, list(named)
 
 
-def merged(ranges: Sequence[tuple[int, int]]) -> list[tuple[int, int]]:
+def merge_port_ranges(ranges: Sequence[tuple[int, int]]) -> list[tuple[int, int]]:
     """Merge overlapping and adjacent port ranges, because an nftables set allows no overlaps."""
-    made: list[tuple[int, int]] = []
+    merged: list[tuple[int, int]] = []
     for first, last in sorted(ranges):
-        if made and first <= made[-1][1] + 1:
-            made[-1] = (made[-1][0], max(made[-1][1], last))
+        if merged and first <= merged[-1][1] + 1:
+            merged[-1] = (merged[-1][0], max(merged[-1][1], last))
         else:
-            made.append((first, last))
-    return made
+            merged.append((first, last))
+    return merged
 
 
-def _range(first: int, last: int) -> str:
+def _format_range(first: int, last: int) -> str:
     return str(first) if first == last else f"{first}-{last}"

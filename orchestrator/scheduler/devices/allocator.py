@@ -12,10 +12,10 @@ from typing import NamedTuple
 
 from orchestrator.api.devices.allocation import MAX_DEVICES, tolerates
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.scheduler.devices.capacity import Consumed, consumption, total
-from orchestrator.scheduler.devices.claims import Claim, Option
-from orchestrator.scheduler.devices.inventory import Device, Offer, PoolId
-from orchestrator.scheduler.devices.usage import Usage
+from orchestrator.scheduler.devices.capacity import ConsumedCapacity, compute_consumption, total_capacity
+from orchestrator.scheduler.devices.claims import DeviceClaim, RequestOption
+from orchestrator.scheduler.devices.inventory import Device, NodeDevices, PoolId
+from orchestrator.scheduler.devices.usage import DeviceUsage
 
 MAX_POD_DEVICES = 256
 """The most devices for all claims of one pod. The search is recursive, with up to two stack frames per device."""
@@ -25,106 +25,112 @@ class AllocationError(Exception):
     """A claim or a class is at fault, such as by a selector that fails. The pod is not placed on any node."""
 
 
-class TooLong(Exception):
+class StepLimitExceeded(Exception):
     """The search has reached its limit of attempts to take a device."""
 
 
-class Pick(NamedTuple):
+class DevicePick(NamedTuple):
     """A device that the search picked for one alternative of a request. ``claim`` is the index of the claim."""
 
     claim: int
-    option: Option
+    option: RequestOption
     device: Device
-    consumed: Consumed
+    consumed: ConsumedCapacity
     error: str = ""
     """A selector fails for the device. This counts only if the search gets to the device."""
 
 
-class Search:
+class DeviceSearch:
     """One search. Does not change its arguments. Every class that the claims name must exist."""
 
-    def __init__(self, claims: Sequence[Claim], offer: Offer, classes: Mapping[str, Object], usage: Usage) -> None:
+    def __init__(
+        self, claims: Sequence[DeviceClaim], offer: NodeDevices, classes: Mapping[str, Object], usage: DeviceUsage
+    ) -> None:
         self._claims = claims
         self._offer = offer
         self._classes = classes
         self._usage = usage
-        self._requests: list[list[list[Pick]]] = []
+        self._requests: list[list[list[DevicePick]]] = []
         """For each request of each claim, the candidates of each option that has enough of them."""
-        self._picks: list[Pick] = []
-        self._by_device: dict[Device, list[Pick]] = {}
-        self._by_claim: list[list[Pick]] = [[] for _ in claims]
+        self._picks: list[DevicePick] = []
+        self._by_device: dict[Device, list[DevicePick]] = {}
+        self._by_claim: list[list[DevicePick]] = [[] for _ in claims]
         self._counters: dict[PoolId, Counter[tuple[str, str]]] = {}
         """The remaining amounts of each pool's shared counters, computed when first needed."""
-        self._steps = 0
+        self._steps_remaining = 0
 
-    def run(self, steps: int) -> list[Pick] | None:
+    def run(self, steps: int) -> list[DevicePick] | None:
         """The devices for all claims; None if there are none. Raises AllocationError, and TooLong after ``steps``
         attempts to take a device."""
-        self._steps = steps
-        least = sum(self._prepare(index) for index in range(len(self._claims)))
-        if least > MAX_POD_DEVICES or len(self._requests) > MAX_POD_DEVICES:
+        self._steps_remaining = steps
+        min_devices = sum(self._prepare_claim(index) for index in range(len(self._claims)))
+        if min_devices > MAX_POD_DEVICES or len(self._requests) > MAX_POD_DEVICES:
             raise AllocationError(f"the claims of the pod ask for more than {MAX_POD_DEVICES} devices")
-        if not all(self._requests) or self._too_few():
+        if not all(self._requests) or self._has_too_few_devices():
             return None
-        return self._picks if self._satisfy(0) else None
+        return self._picks if self._satisfy_requests(0) else None
 
     # candidates
 
-    def _prepare(self, index: int) -> int:
+    def _prepare_claim(self, index: int) -> int:
         """Finds the candidates for a claim. Returns the least number of devices that it needs."""
-        claim, least = self._claims[index], 0
+        claim, min_devices = self._claims[index], 0
         for options in claim.requests:
-            found = [self._candidates(index, option) for option in options]
-            counts = [option.count or len(picks) for option, picks in zip(options, found, strict=True)]
-            if least + min(counts) > MAX_DEVICES:
+            candidates = [self._find_candidates(index, option) for option in options]
+            counts = [option.count or len(picks) for option, picks in zip(options, candidates, strict=True)]
+            if min_devices + min(counts) > MAX_DEVICES:
                 text = f"adding {min(counts)} devices exceeds the claim limit of {MAX_DEVICES}"
-                raise self._error(index, options[0].request, f"{text}, with {least} already accounted for")
-            least += min(counts)
+                raise self._request_error(
+                    index, options[0].request, f"{text}, with {min_devices} already accounted for"
+                )
+            min_devices += min(counts)
             self._requests.append(
-                [picks for picks, count in zip(found, counts, strict=True) if 0 < count <= len(picks)]
+                [picks for picks, count in zip(candidates, counts, strict=True) if 0 < count <= len(picks)]
             )
-        return least
+        return min_devices
 
-    def _candidates(self, index: int, option: Option) -> list[Pick]:
+    def _find_candidates(self, index: int, option: RequestOption) -> list[DevicePick]:
         """The devices that match an option. Allocated devices are included only in the allocation mode ``All``."""
-        every = option.count is None
-        for pool in self._offer.pools.values() if every else ():
+        wants_all = option.count is None
+        for pool in self._offer.pools.values() if wants_all else ():
             if not (pool.complete and pool.valid):
                 state = "invalid" if pool.complete else "being updated"
                 text = f"asks for all devices, but resource pool {'/'.join(pool.id)} is currently {state}"
-                raise self._error(index, option.name, text)
-        found: list[Pick] = []
+                raise self._request_error(index, option.name, text)
+        candidates: list[DevicePick] = []
         for device in self._offer.devices:
-            if not every and not self._is_free(option, device):
+            if not wants_all and not self._is_free(option, device):
                 continue
-            answer = self._selected(index, option, device)
-            if isinstance(answer, str):
-                found.append(Pick(index, option, device, {}, answer))
-            elif answer and (consumed := consumption(option.spec, device.spec)) is not None:
-                found.append(Pick(index, option, device, consumed))
-        error = next((pick.error for pick in found if pick.error), "")
-        if error and len(found) <= (option.count or len(found)):
+            selected = self._evaluate_selectors(index, option, device)
+            if isinstance(selected, str):
+                candidates.append(DevicePick(index, option, device, {}, selected))
+            elif selected and (consumed := compute_consumption(option.spec, device.spec)) is not None:
+                candidates.append(DevicePick(index, option, device, consumed))
+        error = next((pick.error for pick in candidates if pick.error), "")
+        if error and len(candidates) <= (option.count or len(candidates)):
             raise AllocationError(error)
-        return found
+        return candidates
 
-    def _selected(self, index: int, option: Option, device: Device) -> bool | str:
-        of_class = self._classes[option.device_class]["spec"]
-        for source in (of_class, option.spec):
+    def _evaluate_selectors(self, index: int, option: RequestOption, device: Device) -> bool | str:
+        class_spec = self._classes[option.device_class]["spec"]
+        for source in (class_spec, option.spec):
             for number, selector in enumerate(source.get("selectors") or ()):
-                answer = device.selected_by(selector["cel"]["expression"])
-                if isinstance(answer, str):
-                    who = f"class {option.device_class}" if source is of_class else f"claim {self._claims[index].key}"
-                    return f"{who}: selector #{number} on device {device}: {answer}"
-                if not answer:
+                selected = device.evaluate_selector(selector["cel"]["expression"])
+                if isinstance(selected, str):
+                    origin = (
+                        f"class {option.device_class}" if source is class_spec else f"claim {self._claims[index].key}"
+                    )
+                    return f"{origin}: selector #{number} on device {device}: {selected}"
+                if not selected:
                     return False
         return True
 
-    def _is_free(self, option: Option, device: Device) -> bool:
+    def _is_free(self, option: RequestOption, device: Device) -> bool:
         if option.admin:
             return True
-        return device.id not in self._usage.exclusive if device.shared else not self._usage.in_use(device.id)
+        return device.id not in self._usage.exclusive if device.shared else not self._usage.is_in_use(device.id)
 
-    def _too_few(self) -> bool:
+    def _has_too_few_devices(self) -> bool:
         """Whether the requests together need more devices than there are, which the search is slow to find out."""
         needed, devices = 0, set[Device]()
         for options in self._requests:
@@ -134,12 +140,12 @@ class Search:
                 devices.update(pick.device for pick in picks)
         return needed > len(devices)
 
-    def _error(self, index: int, request: str, text: str) -> AllocationError:
+    def _request_error(self, index: int, request: str, text: str) -> AllocationError:
         return AllocationError(f"claim {self._claims[index].key}, request {request}: {text}")
 
     # the search
 
-    def _satisfy(self, request: int) -> bool:
+    def _satisfy_requests(self, request: int) -> bool:
         """Whether this request and all later ones got their devices."""
         if request == len(self._requests):
             return True
@@ -147,26 +153,30 @@ class Search:
             first = candidates[0]
             count = first.option.count or len(candidates)
             fits = len(self._by_claim[first.claim]) + count <= MAX_DEVICES
-            if fits and len(self._picks) + count <= MAX_POD_DEVICES and self._choose(request, candidates, 0, count):
+            if (
+                fits
+                and len(self._picks) + count <= MAX_POD_DEVICES
+                and self._choose_devices(request, candidates, 0, count)
+            ):
                 return True
         return False
 
-    def _choose(self, request: int, candidates: Sequence[Pick], start: int, left: int) -> bool:
-        if not left:
-            return self._satisfy(request + 1)
-        for place in range(start, len(candidates) - left + 1):
-            pick = candidates[place]
-            self._steps -= 1
-            if self._steps < 0:
-                raise TooLong
-            if self._may_take(pick):
-                self._take(pick)
-                if self._choose(request, candidates, place + 1, left - 1):
+    def _choose_devices(self, request: int, candidates: Sequence[DevicePick], start: int, remaining: int) -> bool:
+        if not remaining:
+            return self._satisfy_requests(request + 1)
+        for index in range(start, len(candidates) - remaining + 1):
+            pick = candidates[index]
+            self._steps_remaining -= 1
+            if self._steps_remaining < 0:
+                raise StepLimitExceeded
+            if self._can_take_device(pick):
+                self._take_device(pick)
+                if self._choose_devices(request, candidates, index + 1, remaining - 1):
                     return True
-                self._put_back(pick)
+                self._release_device(pick)
         return False
 
-    def _may_take(self, pick: Pick) -> bool:
+    def _can_take_device(self, pick: DevicePick) -> bool:
         option, device = pick.option, pick.device
         others = self._by_device.get(device, ())
         if not device.shared and any(not option.admin or other.claim == pick.claim for other in others):
@@ -174,63 +184,67 @@ class Search:
         if pick.error:
             raise AllocationError(pick.error)
         tolerations = option.spec.get("tolerations") or ()
-        if not all(any(tolerates(each, taint) for each in tolerations) for taint in device.taints):
+        if not all(any(tolerates(toleration, taint) for toleration in tolerations) for taint in device.taints):
             return False
         if not self._is_free(option, device) or (device.shared and not self._has_capacity(pick, others)):
             return False
-        if self._draws_counters(device):
-            left = self._counters_left(device)
-            if any(amount > left[name] for name, amount in device.counters.items()):
+        if self._consumes_counters(device):
+            remaining = self._remaining_counters(device)
+            if any(amount > remaining[name] for name, amount in device.counters.items()):
                 return False
         if self._meets_constraints(pick):
             return True
         if option.count is None:
             text = f"cannot add device {device} because a claim constraint would not be satisfied"
-            raise self._error(pick.claim, option.name, text)
+            raise self._request_error(pick.claim, option.name, text)
         return False
 
-    def _take(self, pick: Pick) -> None:
-        if self._draws_counters(pick.device):
-            self._counters_left(pick.device).subtract(pick.device.counters)
+    def _take_device(self, pick: DevicePick) -> None:
+        if self._consumes_counters(pick.device):
+            self._remaining_counters(pick.device).subtract(pick.device.counters)
         self._picks.append(pick)
         self._by_claim[pick.claim].append(pick)
         self._by_device.setdefault(pick.device, []).append(pick)
 
-    def _put_back(self, pick: Pick) -> None:
+    def _release_device(self, pick: DevicePick) -> None:
         for picks in (self._picks, self._by_claim[pick.claim], self._by_device[pick.device]):
             picks.pop()
-        if self._draws_counters(pick.device):
-            self._counters_left(pick.device).update(pick.device.counters)
+        if self._consumes_counters(pick.device):
+            self._remaining_counters(pick.device).update(pick.device.counters)
 
-    def _has_capacity(self, pick: Pick, others: Sequence[Pick]) -> bool:
-        used, capacities = self._usage.consumed(pick.device.id), pick.device.spec.get("capacity") or {}
+    def _has_capacity(self, pick: DevicePick, others: Sequence[DevicePick]) -> bool:
+        used, capacities = self._usage.consumed_capacity(pick.device.id), pick.device.spec.get("capacity") or {}
         return all(
-            used[name] + sum(each.consumed[name].nanos for each in (pick, *others)) <= total(capacity).nanos
+            used[name] + sum(user.consumed[name].nanos for user in (pick, *others)) <= total_capacity(capacity).nanos
             for name, capacity in capacities.items()
         )
 
-    def _draws_counters(self, device: Device) -> bool:
+    def _consumes_counters(self, device: Device) -> bool:
         """Whether taking the device consumes shared counters. Only the first claim that uses a device consumes them."""
-        return bool(device.counters) and not self._by_device.get(device) and not self._usage.in_use(device.id)
+        return bool(device.counters) and not self._by_device.get(device) and not self._usage.is_in_use(device.id)
 
-    def _counters_left(self, device: Device) -> Counter[tuple[str, str]]:
+    def _remaining_counters(self, device: Device) -> Counter[tuple[str, str]]:
         pool = self._offer.pools[device.id[:2]]
         if pool.id not in self._counters:
-            left = self._counters[pool.id] = Counter(pool.counters)
+            remaining = self._counters[pool.id] = Counter(pool.counters)
             for other in pool.devices:
-                if self._usage.in_use(other.id):
-                    left.subtract(other.counters)
+                if self._usage.is_in_use(other.id):
+                    remaining.subtract(other.counters)
         return self._counters[pool.id]
 
-    def _meets_constraints(self, pick: Pick) -> bool:
+    def _meets_constraints(self, pick: DevicePick) -> bool:
         for constraint in self._claims[pick.claim].devices.get("constraints") or ():
             names = constraint.get("requests")
-            if not pick.option.named_in(names):
+            if not pick.option.is_named_in(names):
                 continue
-            same = constraint.get("matchAttribute")
-            name = same or constraint["distinctAttribute"]
-            value = pick.device.attribute(name)
-            others = (each.device.attribute(name) for each in self._by_claim[pick.claim] if each.option.named_in(names))
-            if value is None or any((other == value) != bool(same) for other in others):
+            match_attribute = constraint.get("matchAttribute")
+            name = match_attribute or constraint["distinctAttribute"]
+            value = pick.device.get_attribute(name)
+            others = (
+                earlier.device.get_attribute(name)
+                for earlier in self._by_claim[pick.claim]
+                if earlier.option.is_named_in(names)
+            )
+            if value is None or any((other == value) != bool(match_attribute) for other in others):
                 return False
         return True

@@ -6,21 +6,21 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from random import Random
 
-from orchestrator.api.devices.allocation import results
+from orchestrator.api.devices.allocation import allocation_results
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import DEVICECLASSES, DEVICETAINTRULES, RESOURCECLAIMS, Kind
 from orchestrator.scheduler.decision import Diagnosis
-from orchestrator.scheduler.devices.state import FAILED, NOT_CREATED, UNAVAILABLE, ClaimPlan, Devices
-from orchestrator.scheduler.hints import Change, Event
-from orchestrator.scheduler.outcome import Assignment, ClaimWork, Outcome, Release
-from orchestrator.scheduler.queue import Waiting
+from orchestrator.scheduler.devices.state import FAILED, NOT_CREATED, UNAVAILABLE, ClaimPlan, DeviceState
+from orchestrator.scheduler.hints import ChangeKind, ClusterEvent
+from orchestrator.scheduler.outcome import Assignment, ClaimRelease, ClaimWork, CycleOutcome
+from orchestrator.scheduler.queue import QueuedPod
 from orchestrator.scheduler.snapshot import Snapshot
 
 DEALLOCATED = "deallocation of ResourceClaim completed"
 
 
 @dataclass(slots=True)
-class _Binding:
+class _PendingClaimBinding:
     work: ClaimWork
     deadline: float
     """The time by which the binding conditions of the pod's devices must hold."""
@@ -34,47 +34,47 @@ class ClaimBindings:
     def __init__(self, snapshot: Snapshot, ids: Random) -> None:
         self._snapshot = snapshot
         self._ids = ids
-        self._bindings: dict[str, _Binding] = {}
-        self._releases: list[Release] = []
-        self.devices = snapshot.devices = Devices()
+        self._bindings: dict[str, _PendingClaimBinding] = {}
+        self._releases: list[ClaimRelease] = []
+        self.devices = snapshot.devices = DeviceState()
 
-    def take(self, kind: Kind, key: str, obj: Object | None) -> Event:
+    def update_object(self, kind: Kind, key: str, obj: Object | None) -> ClusterEvent:
         """Records a changed claim, class, taint rule or slice. Returns the event that may wake unschedulable pods."""
         inventory, spec = self.devices.inventory, None if obj is None else obj.get("spec") or {}
         if kind == RESOURCECLAIMS:
             freed = self.devices.set_claim(key, obj)
-            return Event(Change.DEVICES) if freed else Event(Change.DEVICE_CLAIM, claim=key)
+            return ClusterEvent(ChangeKind.DEVICES) if freed else ClusterEvent(ChangeKind.DEVICE_CLAIM, claim=key)
         if kind == DEVICECLASSES:
             inventory.set_class(key, obj)
-            return Event(Change.DEVICE_CLASS)
+            return ClusterEvent(ChangeKind.DEVICE_CLASS)
         (inventory.set_rule if kind == DEVICETAINTRULES else inventory.set_slice)(key, spec)
-        return Event(Change.DEVICES)
+        return ClusterEvent(ChangeKind.DEVICES)
 
     # decisions
 
-    def postpones(self, pod: Waiting, outcome: Outcome) -> bool:
+    def should_postpone(self, pod: QueuedPod, outcome: CycleOutcome) -> bool:
         """Whether the pod waits for its backoff without a report: the controller is about to create its claims, or an
         earlier attempt has left a claim for extended resources, which is deleted first."""
-        left = sorted(self.devices.extended_of.get(pod.uid, ()))
-        stale = [claim for claim in map(self.devices.claims.__getitem__, left) if not claim.deleting]
-        outcome.releases += [Release(claim.key, claim.uid, pod.key, pod.uid, delete=True) for claim in stale]
+        claim_keys = sorted(self.devices.extended_of.get(pod.uid, ()))
+        stale = [claim for claim in map(self.devices.claims.__getitem__, claim_keys) if not claim.deleting]
+        outcome.releases += [ClaimRelease(claim.key, claim.uid, pod.key, pod.uid, delete=True) for claim in stale]
         return bool(stale) or (not pod.attempts and self.devices.refusal(pod.shape).endswith(NOT_CREATED))
 
-    def error(self, diagnosis: Diagnosis) -> str:
+    def find_search_error(self, diagnosis: Diagnosis) -> str:
         """The error of a device search on a node that had passed all other filters; "" if there was none."""
         return next((reason for reason in diagnosis.reasons if reason.startswith(FAILED)), "")
 
-    def make_room(self, pod: Waiting, diagnosis: Diagnosis, outcome: Outcome) -> str:
+    def deallocate_blocking_claim(self, pod: QueuedPod, diagnosis: Diagnosis, outcome: CycleOutcome) -> str:
         """Deallocates a claim that ties an unschedulable pod to the wrong nodes. Returns what to report."""
         if UNAVAILABLE not in diagnosis.reasons:
             return ""
-        claim = self.devices.in_the_way(pod.shape, pod.uid, [facts for facts in self._snapshot.facts if facts])
+        claim = self.devices.in_the_way(pod.shape, pod.uid, [info for info in self._snapshot.facts if info])
         if claim is None:
             return ""
-        outcome.releases.append(Release(claim.key, claim.uid, pod.key, pod.uid, deallocate=True))
+        outcome.releases.append(ClaimRelease(claim.key, claim.uid, pod.key, pod.uid, deallocate=True))
         return DEALLOCATED
 
-    def begin(self, pod: Waiting, assignment: Assignment, deadline: float, outcome: Outcome) -> bool:
+    def begin(self, pod: QueuedPod, assignment: Assignment, deadline: float, outcome: CycleOutcome) -> bool:
         """Allocates the claims of a pod on its node. False: it needs none there."""
         node = self._snapshot.facts[self._snapshot.columns[assignment.node]]
         assert node is not None
@@ -85,69 +85,76 @@ class ClaimBindings:
         name = pod.key.partition("/")[2][:38].rstrip(".-")
         suffix = "".join(self._ids.choices("bcdfghjklmnpqrstvwxz2456789", k=5))
         work = ClaimWork(assignment, plan, f"{name}-extended-resources-{suffix}")
-        self._bindings[pod.uid] = _Binding(work, deadline)
+        self._bindings[pod.uid] = _PendingClaimBinding(work, deadline)
         outcome.claims.append(work)
         return True
 
-    def written(self, work: ClaimWork, error: str) -> None:
+    def on_written(self, work: ClaimWork, error: str) -> None:
         """Records that the writes of ``work`` have ended. The known claims must already include their effects."""
         self.devices.forget(work.plan)
         binding = self._bindings.get(work.assignment.uid)
         if binding is not None and binding.work is work:
             binding.written, binding.error = True, error
 
-    def waits(self, uid: str) -> bool:
+    def is_waiting(self, uid: str) -> bool:
         return uid in self._bindings
 
-    def pop(self, uid: str) -> None:
+    def forget_pod(self, uid: str) -> None:
         """Forgets a pod that is bound or gone. The controller releases the claims of a pod that is gone."""
         self._bindings.pop(uid, None)
 
-    def undo(self, pod: Waiting) -> None:
+    def undo(self, pod: QueuedPod) -> None:
         """Releases the claims of a pod that could not be bound."""
-        self.pop(pod.uid)
+        self.forget_pod(pod.uid)
         for name in pod.shape.device_claims.names if pod.shape.device_claims is not None else ():
             claim = self.devices.claims.get(f"{pod.shape.namespace}/{name}")
             if claim is not None:
-                self._releases.append(Release(claim.key, claim.uid, pod.key, pod.uid))
+                self._releases.append(ClaimRelease(claim.key, claim.uid, pod.key, pod.uid))
 
-    def deadline(self) -> float | None:
+    def next_deadline(self) -> float | None:
         if self._releases:
             return 0.0
-        waiting = (each for each in self._bindings.values() if each.written and self._state(each) is False)
+        waiting = (
+            binding
+            for binding in self._bindings.values()
+            if binding.written and self._check_readiness(binding) is False
+        )
         return min((binding.deadline for binding in waiting), default=None)
 
-    def follow(self, outcome: Outcome, now: float, held: Callable[[str], bool]) -> list[Assignment]:
-        """Adds the pods whose claims are ready to ``outcome`` for binding, except those for whose uid ``held`` is true.
+    def collect_finished(
+        self, outcome: CycleOutcome, now: float, is_blocked: Callable[[str], bool]
+    ) -> list[Assignment]:
+        """Adds the pods whose claims are ready to ``outcome`` for binding, except those for whose uid ``is_blocked`` is
+        true.
 
         Returns the pods whose claims failed.
         """
         outcome.releases += self._releases
         self._releases = []
-        lost: list[Assignment] = []
+        failed: list[Assignment] = []
         for uid, binding in list(self._bindings.items()):
             assignment = binding.work.assignment
-            state = binding.written and self._state(binding)
+            state = binding.written and self._check_readiness(binding)
             if state is False and binding.written and binding.deadline <= now:
                 state = "device binding timeout"
             if isinstance(state, str):
-                lost.append(assignment)
+                failed.append(assignment)
                 outcome.failures.append((assignment, f'running PreBind plugin "DynamicResources": {state}'))
-            elif state and not held(uid):
+            elif state and not is_blocked(uid):
                 del self._bindings[uid]
                 outcome.assignments.append(assignment)
-        return lost
+        return failed
 
-    def _state(self, binding: _Binding) -> bool | str:
+    def _check_readiness(self, binding: _PendingClaimBinding) -> bool | str:
         """Whether the written claims are ready for the pod, or why they never will be."""
         if binding.error:
             return binding.error
         work, ready = binding.work, True
-        for key in work.claims():
+        for key in work.claim_keys():
             claim = self.devices.claims.get(key)
             if claim is None or work.assignment.uid not in claim.consumers:
                 return f"claim {key} got deallocated elsewhere in the meantime"
-            state = claim.binding()
+            state = claim.check_binding_conditions()
             if isinstance(state, str):
                 return state
             ready = ready and state
@@ -155,4 +162,8 @@ class ClaimBindings:
 
 
 def has_binding_conditions(plan: ClaimPlan) -> bool:
-    return any(each.get("bindingConditions") for allocation in plan.new_allocations() for each in results(allocation))
+    return any(
+        result.get("bindingConditions")
+        for allocation in plan.new_allocations()
+        for result in allocation_results(allocation)
+    )

@@ -10,14 +10,14 @@ from orchestrator.client.cache import Cache
 from orchestrator.client.client import Client
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import DEVICECLASSES, DEVICETAINTRULES, RESOURCECLAIMS, RESOURCESLICES, Kind
-from orchestrator.client.recorder import NORMAL, WARNING, Involved, Recorder
+from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, InvolvedObject
 from orchestrator.client.view import View
 from orchestrator.scheduler.devices.bindings import has_binding_conditions
 from orchestrator.scheduler.devices.writer import ClaimWriter
-from orchestrator.scheduler.engine import Engine
-from orchestrator.scheduler.outcome import ClaimWork, Outcome, Release
+from orchestrator.scheduler.engine import SchedulingEngine
+from orchestrator.scheduler.outcome import ClaimRelease, ClaimWork, CycleOutcome
 
-KINDS = (DEVICECLASSES, DEVICETAINTRULES, RESOURCESLICES, RESOURCECLAIMS)
+DEVICE_KINDS = (DEVICECLASSES, DEVICETAINTRULES, RESOURCESLICES, RESOURCECLAIMS)
 TAKE_OVER_SECONDS = 1.0
 POLL_SECONDS = 0.005
 POLL_MAX_SECONDS = 1.0
@@ -25,10 +25,13 @@ POLL_MAX_SECONDS = 1.0
 
 
 class DeviceFeed:
-    """``context`` is the actor's; ``wake`` asks it for a scheduling cycle."""
+    """Passes claims and devices from the caches to the engine, and starts the writes of claims.
+
+    ``context`` is the scheduler actor's; ``wake`` asks that actor for a scheduling cycle.
+    """
 
     def __init__(
-        self, context: Context, client: Client, informers: Informers, recorder: Recorder, wake: Callable[[], None]
+        self, context: Context, client: Client, informers: Informers, recorder: EventRecorder, wake: Callable[[], None]
     ) -> None:
         self._context = context
         self._informers = informers
@@ -38,7 +41,7 @@ class DeviceFeed:
         self._caches: dict[Kind, Cache] = {}
         self._written: list[tuple[int, ClaimWork, str]] = []
         """Finished writes that the cache may not show yet: the revision to wait for, the work, and its error."""
-        self.changed: dict[str, dict[str, None]] = {kind.label: {} for kind in KINDS}
+        self.changed: dict[str, dict[str, None]] = {kind.label: {} for kind in DEVICE_KINDS}
         """The keys that the engine has not seen yet, by the label of their kind."""
         self.ready = False
         """True once the caches of claims and devices have synced. Until then no pod is scheduled."""
@@ -46,83 +49,89 @@ class DeviceFeed:
         """The cache has every allocation of an earlier scheduler. Until then no device is allocated."""
 
     async def start(self) -> None:
-        for kind in KINDS:
-            self._caches[kind] = await self._informers.subscribe(kind, self._context.ref, _own_keys)
-        self._context.task(self._take_over(), "take over claims")
+        for kind in DEVICE_KINDS:
+            self._caches[kind] = await self._informers.subscribe(kind, self._context.ref, _object_keys)
+        self._context.task(self._take_over_claims(), "take over claims")
         # The takeover writes claims, which may fail until some pod runs, such as a webhook's. So scheduling waits for
         # the takeover only briefly.
-        patience = self._context.clock.monotonic() + TAKE_OVER_SECONDS
-        await self._until(lambda: self._took_over or self._context.clock.monotonic() > patience)
-        await self._until(lambda: all(cache.synced for cache in self._caches.values()))
+        deadline = self._context.clock.monotonic() + TAKE_OVER_SECONDS
+        await self._wait_until(lambda: self._took_over or self._context.clock.monotonic() > deadline)
+        await self._wait_until(lambda: all(cache.synced for cache in self._caches.values()))
         self.ready = True
-        self._read_all()
+        self._mark_all_changed()
 
-    async def _take_over(self) -> None:
+    async def _take_over_claims(self) -> None:
         revision = await self._writer.take_over()
-        await self._until(lambda: self._caches[RESOURCECLAIMS].revision >= revision)
+        await self._wait_until(lambda: self._caches[RESOURCECLAIMS].revision >= revision)
         self._took_over = True
-        self._read_all()
+        self._mark_all_changed()
 
-    async def _until(self, holds: Callable[[], bool]) -> None:
+    async def _wait_until(self, condition: Callable[[], bool]) -> None:
         delay = POLL_SECONDS
-        while not holds():
+        while not condition():
             self._informers.hasten(RESOURCECLAIMS)
             await self._context.clock.sleep(delay)
             delay = min(2 * delay, POLL_MAX_SECONDS)
 
-    def _read_all(self) -> None:
+    def _mark_all_changed(self) -> None:
         """Marks every cached object as changed, because its notification may still be in the mailbox."""
         for kind, cache in self._caches.items():
             self.changed[kind.label].update(dict.fromkeys(cache.keys()))
         self._wake()
 
-    def apply(self, engine: Engine, now: float) -> None:
+    def apply_changes(self, engine: SchedulingEngine, now: float) -> None:
         """Passes changed objects and finished writes to the engine.
 
         A write is reported only once the cache shows it, so that the engine has the stored allocation before it drops
         the assumed one.
         """
         revision = self._caches[RESOURCECLAIMS].revision
-        shown = [each for each in self._written if each[0] <= revision]
-        self._written = [each for each in self._written if each[0] > revision]
-        for _, work, _ in shown:
-            self.changed[RESOURCECLAIMS.label].update(dict.fromkeys(work.claims()))
+        visible = [write for write in self._written if write[0] <= revision]
+        self._written = [write for write in self._written if write[0] > revision]
+        for _, work, _ in visible:
+            self.changed[RESOURCECLAIMS.label].update(dict.fromkeys(work.claim_keys()))
         for kind, cache in self._caches.items():
             keys = self.changed[kind.label]
             for key in keys:
                 view = cache.get_key(key)
-                engine.device_object(kind, key, view.object if view is not None else None, now)
+                engine.update_device_object(kind, key, view.object if view is not None else None, now)
             keys.clear()
-        for _, work, error in shown:
-            engine.claims_written(work, error, now)
+        for _, work, error in visible:
+            engine.on_claims_written(work, error, now)
         engine.pause_claims(not self._took_over, now)
 
-    def write(self, outcome: Outcome) -> None:
+    def start_writes(self, outcome: CycleOutcome) -> None:
         for release in outcome.releases:
-            self._context.task(self._release(release), "release claim")
+            self._context.task(self._release_claim(release), "release claim")
         for work in outcome.claims:
-            self._context.task(self._reserve(work), "reserve claims")
-        for at, message in outcome.failures:
-            self._event(at.key, at.uid, WARNING, "FailedScheduling", message)
+            self._context.task(self._reserve_claims(work), "reserve claims")
+        for assignment, message in outcome.failures:
+            self._record_pod_event(assignment.key, assignment.uid, WARNING, "FailedScheduling", message)
 
-    async def _reserve(self, work: ClaimWork) -> None:
-        at = work.assignment
-        error = await self._writer.reserve(work, partial(self._event, at.key, at.uid, WARNING, "FailedScheduling"))
+    async def _reserve_claims(self, work: ClaimWork) -> None:
+        assignment = work.assignment
+        error = await self._writer.reserve(
+            work, partial(self._record_pod_event, assignment.key, assignment.uid, WARNING, "FailedScheduling")
+        )
         if not error and has_binding_conditions(work.plan):
-            text = f"waiting for binding conditions for device on node {at.node}"
-            self._event(at.key, at.uid, NORMAL, "BindingConditionsPending", text)
+            text = f"waiting for binding conditions for device on node {assignment.node}"
+            self._record_pod_event(assignment.key, assignment.uid, NORMAL, "BindingConditionsPending", text)
         self._written.append((self._writer.revision, work, error))
         self._wake()
 
-    async def _release(self, release: Release) -> None:
+    async def _release_claim(self, release: ClaimRelease) -> None:
         if error := await self._writer.release(release):
-            self._event(release.pod, release.pod_uid, WARNING, "FailedScheduling", f"release {release.key}: {error}")
+            self._record_pod_event(
+                release.pod, release.pod_uid, WARNING, "FailedScheduling", f"release {release.key}: {error}"
+            )
 
-    def _event(self, key: str, uid: str, type: str, reason: str, message: str) -> None:
+    def _record_pod_event(self, key: str, uid: str, type: str, reason: str, message: str) -> None:
         namespace, _, name = key.partition("/")
-        self._recorder.event(Involved("v1", "Pod", namespace, name, uid), type, reason, message, action="Scheduling")
+        self._recorder.event(
+            InvolvedObject("v1", "Pod", namespace, name, uid), type, reason, message, action="Scheduling"
+        )
 
 
-def _own_keys(old: View | None, new: View | None) -> Iterable[str]:
+def _object_keys(old: View | None, new: View | None) -> Iterable[str]:
     view = new or old
     return (view.key,) if view is not None else ()

@@ -7,32 +7,34 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
 from orchestrator.api.devices.allocation import DeviceId, rule_selects
-from orchestrator.api.devices.selectors import device_variable, selects
+from orchestrator.api.devices.selectors import build_device_variable, evaluate_selector
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
-from orchestrator.scheduler.node_facts import NodeFacts
-from orchestrator.scheduler.node_selector import NodeTerm, matches_labels, node_term
+from orchestrator.scheduler.node_facts import NodeInfo
+from orchestrator.scheduler.node_selector import NodeTerm, matches_node, parse_node_term
 from orchestrator.scheduler.terms import Labels
 
 IMPLICIT_RESOURCE = "deviceclass.resource.kubernetes.io/"
 """Every DeviceClass provides an extended resource whose name is this prefix plus the name of the class."""
-MAX_ANSWERS = 64
+MAX_SELECTOR_RESULTS = 64
 """The most results of CEL selectors that are cached for one device."""
 ANY_NODE = ""
 
 PoolId = tuple[str, str]
 """(driver, pool)"""
-Counters = dict[tuple[str, str], int]
+CounterAmounts = dict[tuple[str, str], int]
 """Amounts in nano-units by (counter set, counter)."""
 
 
-def selector_terms(selector: Object | None) -> tuple[NodeTerm, ...] | None:
+def parse_selector_terms(selector: Object | None) -> tuple[NodeTerm, ...] | None:
     """The terms of a NodeSelector; None, which matches every node, if there is no selector."""
-    return None if selector is None else tuple(node_term(term) for term in selector.get("nodeSelectorTerms") or ())
+    return (
+        None if selector is None else tuple(parse_node_term(term) for term in selector.get("nodeSelectorTerms") or ())
+    )
 
 
 @dataclass(frozen=True, slots=True)
-class Reach:
+class NodeScope:
     """The nodes from which a slice or a device can be used."""
 
     node: str
@@ -40,68 +42,70 @@ class Reach:
     terms: tuple[NodeTerm, ...] | None
 
     @classmethod
-    def of(cls, holder: Object) -> Reach:
-        selector = holder.get("nodeSelector")
-        return cls(holder.get("nodeName") or "", selector, selector_terms(selector))
+    def from_spec(cls, spec: Object) -> NodeScope:
+        selector = spec.get("nodeSelector")
+        return cls(spec.get("nodeName") or "", selector, parse_selector_terms(selector))
 
-    def includes(self, node: NodeFacts) -> bool:
-        return self.node == node.name if self.node else matches_labels({}, self.terms, node.name, node.labels)
+    def includes(self, node: NodeInfo) -> bool:
+        return self.node == node.name if self.node else matches_node({}, self.terms, node.name, node.labels)
 
 
 @dataclass(slots=True, eq=False)
 class Device:
     id: DeviceId
     spec: Object
-    reach: Reach
+    reach: NodeScope
     taints: tuple[Object, ...]
     """The NoSchedule and NoExecute taints of the device, including those from DeviceTaintRules."""
-    counters: Counters
+    counters: CounterAmounts
     shared: bool
     """``allowMultipleAllocations``"""
-    _answers: dict[str, bool | str] = field(default_factory=dict)
+    _selector_results: dict[str, bool | str] = field(default_factory=dict)
 
     def __str__(self) -> str:
         return "/".join(self.id)
 
-    def selected_by(self, expression: str) -> bool | str:
+    def evaluate_selector(self, expression: str) -> bool | str:
         """The result of a CEL selector, or the message of its error."""
-        answer = self._answers.get(expression)
-        if answer is None:
-            if len(self._answers) >= MAX_ANSWERS:
-                self._answers.clear()
-            answer = self._answers[expression] = selects(expression, device_variable(self.id[0], self.spec))
-        return answer
+        result = self._selector_results.get(expression)
+        if result is None:
+            if len(self._selector_results) >= MAX_SELECTOR_RESULTS:
+                self._selector_results.clear()
+            result = self._selector_results[expression] = evaluate_selector(
+                expression, build_device_variable(self.id[0], self.spec)
+            )
+        return result
 
-    def attribute(self, name: str) -> Object | None:
+    def get_attribute(self, name: str) -> Object | None:
         """The attribute with this fully qualified name. A driver may leave out its own domain."""
         attributes = self.spec.get("attributes") or {}
         domain, _, short = name.partition("/")
-        found: Object | None = attributes.get(name) or (attributes.get(short) if domain == self.id[0] else None)
-        return found
+        value: Object | None = attributes.get(name) or (attributes.get(short) if domain == self.id[0] else None)
+        return value
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Pool:
+class DevicePool:
     """The newest generation of a pool. Devices of an incomplete or invalid pool are not allocated."""
 
     id: PoolId
-    reaches: tuple[Reach, ...]
+    reaches: tuple[NodeScope, ...]
     devices: tuple[Device, ...]
-    counters: Counters
+    counters: CounterAmounts
     complete: bool
     valid: bool
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Offer:
+class NodeDevices:
     """The devices that one node can reach, in the order in which they are tried. Rebuilt when the inventory changes."""
 
     labels: Labels
-    pools: dict[PoolId, Pool]
+    pools: dict[PoolId, DevicePool]
     devices: tuple[Device, ...]
 
 
-class Inventory:
+class DeviceInventory:
     def __init__(self) -> None:
         self.classes: dict[str, Object] = {}
         """DeviceClasses by name."""
@@ -110,26 +114,28 @@ class Inventory:
         self._rules: dict[str, Object] = {}
         self._slices: dict[PoolId, dict[str, Object]] = {}
         self._pool_of: dict[str, PoolId] = {}
-        self._near: dict[str, Counter[PoolId]] = {}
+        self._pools_by_node: dict[str, Counter[PoolId]] = {}
         """The number of slices of each pool by ``nodeName``, which may be ``ANY_NODE``."""
-        self._pools: dict[PoolId, Pool] = {}
-        self._offers: dict[str, Offer] = {}
+        self._pools: dict[PoolId, DevicePool] = {}
+        self._node_devices: dict[str, NodeDevices] = {}
 
     def set_class(self, name: str, obj: Object | None) -> None:
-        _put(self.classes, name, obj)
+        _set_or_remove(self.classes, name, obj)
         self.extended = {IMPLICIT_RESOURCE + name: name for name in self.classes}
         # Of several classes for one resource the newest counts, and of equally new ones the first by name.
         by_name = sorted(self.classes, reverse=True)
-        for each in sorted(by_name, key=lambda each: self.classes[each]["metadata"].get("creationTimestamp") or ""):
-            if resource := self.classes[each]["spec"].get("extendedResourceName"):
-                self.extended[resource] = each
-        self.forget_offers()
+        for class_name in sorted(
+            by_name, key=lambda class_name: self.classes[class_name]["metadata"].get("creationTimestamp") or ""
+        ):
+            if resource := self.classes[class_name]["spec"].get("extendedResourceName"):
+                self.extended[resource] = class_name
+        self.clear_node_devices()
 
     def set_rule(self, name: str, spec: Object | None) -> None:
         if self._rules.get(name) != spec:
-            _put(self._rules, name, spec)
+            _set_or_remove(self._rules, name, spec)
             self._pools.clear()
-            self.forget_offers()
+            self.clear_node_devices()
 
     def set_slice(self, name: str, spec: Object | None) -> None:
         if name in self._pool_of:
@@ -137,84 +143,94 @@ class Inventory:
         if spec is not None:
             pool = self._pool_of[name] = (spec["driver"], spec["pool"]["name"])
             self._slices.setdefault(pool, {})[name] = spec
-            self._near.setdefault(spec.get("nodeName") or ANY_NODE, Counter())[pool] += 1
+            self._pools_by_node.setdefault(spec.get("nodeName") or ANY_NODE, Counter())[pool] += 1
             self._pools.pop(pool, None)
-        self.forget_offers()
+        self.clear_node_devices()
 
     def _remove_slice(self, name: str) -> None:
         pool = self._pool_of.pop(name)
         node = self._slices[pool].pop(name).get("nodeName") or ANY_NODE
-        self._near[node] -= Counter([pool])
+        self._pools_by_node[node] -= Counter([pool])
         self._pools.pop(pool, None)
-        if not self._near[node]:
-            del self._near[node]
+        if not self._pools_by_node[node]:
+            del self._pools_by_node[node]
         if not self._slices[pool]:
             del self._slices[pool]
 
-    def forget_offers(self) -> None:
-        self._offers.clear()
+    def clear_node_devices(self) -> None:
+        self._node_devices.clear()
 
-    def offer(self, node: NodeFacts) -> Offer:
-        offer = self._offers.get(node.name)
-        if offer is None or offer.labels != node.labels:
-            near = map(self._pool, {*self._near.get(node.name, ()), *self._near.get(ANY_NODE, ())})
-            pools = sorted((pool for pool in near if any(each.includes(node) for each in pool.reaches)), key=_order)
+    def get_node_devices(self, node: NodeInfo) -> NodeDevices:
+        node_devices = self._node_devices.get(node.name)
+        if node_devices is None or node_devices.labels != node.labels:
+            candidate_pools = map(
+                self._get_pool, {*self._pools_by_node.get(node.name, ()), *self._pools_by_node.get(ANY_NODE, ())}
+            )
+            pools = sorted(
+                (pool for pool in candidate_pools if any(scope.includes(node) for scope in pool.reaches)),
+                key=_pool_sort_key,
+            )
             usable = (device for pool in pools if pool.complete and pool.valid for device in pool.devices)
             devices = tuple(device for device in usable if device.reach.includes(node))
-            offer = self._offers[node.name] = Offer(node.labels, {pool.id: pool for pool in pools}, devices)
-        return offer
+            node_devices = self._node_devices[node.name] = NodeDevices(
+                node.labels, {pool.id: pool for pool in pools}, devices
+            )
+        return node_devices
 
-    def _pool(self, id: PoolId) -> Pool:
+    def _get_pool(self, id: PoolId) -> DevicePool:
         if id not in self._pools:
             slices = [spec for _, spec in sorted(self._slices[id].items())]
-            self._pools[id] = _pool(id, slices, list(self._rules.values()))
+            self._pools[id] = _build_pool(id, slices, list(self._rules.values()))
         return self._pools[id]
 
 
-def _put(holder: dict[str, Object], name: str, value: Object | None) -> None:
+def _set_or_remove(objects: dict[str, Object], name: str, value: Object | None) -> None:
     if value is None:
-        holder.pop(name, None)
+        objects.pop(name, None)
     else:
-        holder[name] = value
+        objects[name] = value
 
 
-def _order(pool: Pool) -> tuple[bool, PoolId]:
+def _pool_sort_key(pool: DevicePool) -> tuple[bool, PoolId]:
     """The sort key of a pool: pools without binding conditions come first, since their devices are ready at once."""
     return any(device.spec.get("bindingConditions") for device in pool.devices), pool.id
 
 
-def _pool(id: PoolId, slices: Sequence[Object], rules: Sequence[Object]) -> Pool:
+def _build_pool(id: PoolId, slices: Sequence[Object], rules: Sequence[Object]) -> DevicePool:
     newest = max(spec["pool"].get("generation", 0) for spec in slices)
     slices = [spec for spec in slices if spec["pool"].get("generation", 0) == newest]
     devices: list[Device] = []
-    reaches: list[Reach] = []
+    reaches: list[NodeScope] = []
     for spec in slices:
-        common = None if spec.get("perDeviceNodeSelection") else Reach.of(spec)
-        own = [_device(id, each, common or Reach.of(each), rules) for each in spec.get("devices") or ()]
-        devices += own
-        reaches += [common] if common else [device.reach for device in own]
-    sets = [each for spec in slices for each in spec.get("sharedCounters") or ()]
-    counters = _counters(sets, "name")
+        common = None if spec.get("perDeviceNodeSelection") else NodeScope.from_spec(spec)
+        slice_devices = [
+            _build_device(id, device_spec, common or NodeScope.from_spec(device_spec), rules)
+            for device_spec in spec.get("devices") or ()
+        ]
+        devices += slice_devices
+        reaches += [common] if common else [device.reach for device in slice_devices]
+    counter_sets = [counter_set for spec in slices for counter_set in spec.get("sharedCounters") or ()]
+    counters = _parse_counters(counter_sets, "name")
     valid = (
         len({device.id for device in devices}) == len(devices)
-        and len({each["name"] for each in sets}) == len(sets)
+        and len({counter_set["name"] for counter_set in counter_sets}) == len(counter_sets)
         and all(device.counters.keys() <= counters.keys() for device in devices)
     )
     complete = len(slices) == slices[0]["pool"].get("resourceSliceCount")
-    return Pool(id, tuple(reaches), tuple(devices), counters, complete, valid)
+    return DevicePool(id, tuple(reaches), tuple(devices), counters, complete, valid)
 
 
-def _device(pool: PoolId, spec: Object, reach: Reach, rules: Sequence[Object]) -> Device:
+def _build_device(pool: PoolId, spec: Object, reach: NodeScope, rules: Sequence[Object]) -> Device:
     id = (*pool, spec["name"])
     taints = [*(spec.get("taints") or ()), *(rule["taint"] for rule in rules if rule_selects(rule, id))]
-    barring = tuple(taint for taint in taints if taint.get("effect") in ("NoSchedule", "NoExecute"))
-    counters = _counters(spec.get("consumesCounters") or (), "counterSet")
-    return Device(id, spec, reach, barring, counters, bool(spec.get("allowMultipleAllocations")))
+    blocking = tuple(taint for taint in taints if taint.get("effect") in ("NoSchedule", "NoExecute"))
+    counters = _parse_counters(spec.get("consumesCounters") or (), "counterSet")
+    return Device(id, spec, reach, blocking, counters, bool(spec.get("allowMultipleAllocations")))
 
 
-def _counters(sets: Iterable[Object], named_by: str) -> Counters:
+def _parse_counters(counter_sets: Iterable[Object], name_field: str) -> CounterAmounts:
     return {
-        (each[named_by], name): Quantity.parse(counter.get("value") or 0).nanos
-        for each in sets
-        for name, counter in (each.get("counters") or {}).items()
+        (counter_set[name_field], name): Quantity.parse(counter.get("value") or 0).nanos
+        for counter_set in counter_sets
+        for name, counter in (counter_set.get("counters") or {}).items()
     }

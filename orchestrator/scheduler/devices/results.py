@@ -7,25 +7,27 @@ from random import Random
 from uuid import UUID
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.scheduler.devices.allocator import Pick
-from orchestrator.scheduler.devices.claims import Claim, Option
+from orchestrator.scheduler.devices.allocator import DevicePick
+from orchestrator.scheduler.devices.claims import DeviceClaim, RequestOption
 from orchestrator.scheduler.node_selector import NAME_FIELD
 
 
-def allocation_of(claim: Claim, picks: Sequence[Pick], node: str, classes: Mapping[str, Object], ids: Random) -> Object:
-    """``ids`` is the source of share IDs."""
+def build_allocation(
+    claim: DeviceClaim, picks: Sequence[DevicePick], node: str, classes: Mapping[str, Object], ids: Random
+) -> Object:
+    """Build the ``status.allocation`` of a claim from its picked devices. ``ids`` is the source of share IDs."""
     devices = {
-        "results": [_result(pick, ids) for pick in picks],
-        "config": _configuration(claim, list(dict.fromkeys(pick.option for pick in picks)), classes),
+        "results": [_build_device_result(pick, ids) for pick in picks],
+        "config": _merge_configuration(claim, list(dict.fromkeys(pick.option for pick in picks)), classes),
     }
-    return {"devices": _present(devices), **_present({"nodeSelector": _node_selector(picks, node)})}
+    return {"devices": _drop_empty(devices), **_drop_empty({"nodeSelector": _build_node_selector(picks, node)})}
 
 
-def _present(fields: Object) -> Object:
+def _drop_empty(fields: Object) -> Object:
     return {name: value for name, value in fields.items() if value}
 
 
-def _result(pick: Pick, ids: Random) -> Object:
+def _build_device_result(pick: DevicePick, ids: Random) -> Object:
     device = pick.device
     result: Object = {
         "request": pick.option.name,
@@ -38,36 +40,38 @@ def _result(pick: Pick, ids: Random) -> Object:
     if device.shared:
         result["shareID"] = str(UUID(int=ids.getrandbits(128), version=4))
         result["consumedCapacity"] = {name: str(amount) for name, amount in pick.consumed.items()}
-    return _present(result)
+    return _drop_empty(result)
 
 
-def _configuration(claim: Claim, chosen: Sequence[Option], classes: Mapping[str, Object]) -> list[Object]:
+def _merge_configuration(
+    claim: DeviceClaim, chosen: Sequence[RequestOption], classes: Mapping[str, Object]
+) -> list[Object]:
     """The configuration of the DeviceClasses, then of the claim. An entry for all requests omits ``requests``."""
-    found: list[Object] = []
+    entries: list[Object] = []
     for name in dict.fromkeys(option.device_class for option in chosen):
         users = [option.name for option in chosen if option.device_class == name]
-        found += [
-            {"source": "FromClass", "requests": users, **each} for each in classes[name]["spec"].get("config") or ()
+        entries += [
+            {"source": "FromClass", "requests": users, **entry} for entry in classes[name]["spec"].get("config") or ()
         ]
-    for each in claim.devices.get("config") or ():
-        if not each.get("requests") or any(option.named_in(each["requests"]) for option in chosen):
-            found.append({"source": "FromClaim", **each})
-    for each in found:
-        if all(option.named_in(each.get("requests")) for option in chosen):
-            each.pop("requests", None)
-    return found
+    for entry in claim.devices.get("config") or ():
+        if not entry.get("requests") or any(option.is_named_in(entry["requests"]) for option in chosen):
+            entries.append({"source": "FromClaim", **entry})
+    for entry in entries:
+        if all(option.is_named_in(entry.get("requests")) for option in chosen):
+            entry.pop("requests", None)
+    return entries
 
 
-def _node_selector(picks: Sequence[Pick], node: str) -> Object | None:
+def _build_node_selector(picks: Sequence[DevicePick], node: str) -> Object | None:
     """The nodes that reach all devices; None if every node does."""
     if any(pick.device.reach.node or pick.device.spec.get("bindsToNode") for pick in picks):
         return {"nodeSelectorTerms": [{"matchFields": [{"key": NAME_FIELD, "operator": "In", "values": [node]}]}]}
-    united: dict[str, list[Object]] = {}
+    requirements_by_field: dict[str, list[Object]] = {}
     for pick in picks:
         # Validation allows only one term.
         for term in (pick.device.reach.selector or {}).get("nodeSelectorTerms") or ():
             for field, requirements in term.items():
-                held = united.setdefault(field, [])
-                held += [each for each in requirements or () if each not in held]
-    term = _present(united)
+                merged = requirements_by_field.setdefault(field, [])
+                merged += [requirement for requirement in requirements or () if requirement not in merged]
+    term = _drop_empty(requirements_by_field)
     return {"nodeSelectorTerms": [term]} if term else None

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections import Counter
 
-from orchestrator.api.devices.allocation import DeviceId, device_id, results
+from orchestrator.api.devices.allocation import DeviceId, allocation_results, device_id
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.scheduler.devices.inventory import PoolId
 
 
-class Usage:
+class DeviceUsage:
     """Tracks the allocated devices.
 
     An allocation may be added twice, as assumed and as stored. It counts once, until both are removed.
@@ -26,16 +26,16 @@ class Usage:
         self._version = 0
 
     def add(self, allocation: Object | None) -> None:
-        for result in _counted(allocation):
+        for result in _occupying_results(allocation):
             device = device_id(result)
             if share := result.get("shareID"):
                 self._shares.setdefault(device, {}).setdefault(share, []).append(result)
             else:
                 self.exclusive[device] += 1
-            self._changed(device[:2], 1)
+            self._update_pool(device[:2], 1)
 
     def remove(self, allocation: Object | None) -> None:
-        for result in _counted(allocation):
+        for result in _occupying_results(allocation):
             device = device_id(result)
             if share := result.get("shareID"):
                 shares = self._shares[device]
@@ -48,27 +48,27 @@ class Usage:
                 self.exclusive[device] -= 1
                 if not self.exclusive[device]:
                     del self.exclusive[device]
-            self._changed(device[:2], -1)
+            self._update_pool(device[:2], -1)
 
-    def _changed(self, pool: PoolId, by: int) -> None:
+    def _update_pool(self, pool: PoolId, delta: int) -> None:
         self._version += 1
         self.versions[pool] = self._version
-        self._in_pool[pool] += by
+        self._in_pool[pool] += delta
         if not self._in_pool[pool]:
             del self._in_pool[pool], self.versions[pool]
 
-    def in_use(self, device: DeviceId) -> bool:
+    def is_in_use(self, device: DeviceId) -> bool:
         return device in self.exclusive or device in self._shares
 
-    def consumed(self, device: DeviceId) -> Counter[str]:
+    def consumed_capacity(self, device: DeviceId) -> Counter[str]:
         """The sum of the shares of a device, in nano-units by capacity."""
-        found: Counter[str] = Counter()
+        consumed: Counter[str] = Counter()
         for copies in self._shares.get(device, {}).values():
             for name, amount in (copies[0].get("consumedCapacity") or {}).items():
-                found[name] += Quantity.parse(amount).nanos
-        return found
+                consumed[name] += Quantity.parse(amount).nanos
+        return consumed
 
 
-def _counted(allocation: Object | None) -> list[Object]:
+def _occupying_results(allocation: Object | None) -> list[Object]:
     """The allocation results that occupy a device, which are all except those with admin access."""
-    return [result for result in results(allocation) if not result.get("adminAccess")]
+    return [result for result in allocation_results(allocation) if not result.get("adminAccess")]

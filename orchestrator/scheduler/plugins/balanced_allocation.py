@@ -26,26 +26,26 @@ class BalancedAllocation(Score):
         names = [name for name in self._resources if name in ("cpu", "memory") or shape.requests.get(name)]
         capacity = np.array([nodes.allocatable(name) for name in names])
         used = np.array([nodes.used(name) for name in names])
-        asked = np.array([shape.requests.get(name, 0) for name in names])[:, None]
+        requested = np.array([shape.requests.get(name, 0) for name in names])[:, None]
         half = MAX_SCORE // 2
-        better = half + _evenness(used + asked, capacity) - _evenness(used, capacity)
-        return half + better // 2
+        improvement = half + _balance_score(used + requested, capacity) - _balance_score(used, capacity)
+        return half + improvement // 2
 
 
-def _evenness(used: Ints, capacity: Ints) -> Ints:
+def _balance_score(used: Ints, capacity: Ints) -> Ints:
     """100 minus the standard deviation of the utilization in percent, over the resources that the node has."""
-    has = capacity > 0
-    full = np.where(has, np.minimum(used / np.where(has, capacity, 1), 1.0), 0.0)
-    count = has.sum(axis=0)
-    if len(full) == 2:
-        deviation: Floats = np.where(count == 2, np.abs(full[0] - full[1]) / 2, 0.0)
+    has_resource = capacity > 0
+    utilization = np.where(has_resource, np.minimum(used / np.where(has_resource, capacity, 1), 1.0), 0.0)
+    count = has_resource.sum(axis=0)
+    if len(utilization) == 2:
+        deviation: Floats = np.where(count == 2, np.abs(utilization[0] - utilization[1]) / 2, 0.0)
     else:
-        deviation = _deviation(full, has, count)
+        deviation = _standard_deviation(utilization, has_resource, count)
     return ((1 - deviation) * MAX_SCORE).astype(np.int64)
 
 
-def _deviation(full: Floats, has: NDArray[np.bool_], count: Ints) -> Floats:
+def _standard_deviation(utilization: Floats, has_resource: NDArray[np.bool_], count: Ints) -> Floats:
     divisor = np.maximum(count, 1)
-    mean = full.sum(axis=0) / divisor
-    squares = np.where(has, (full - mean) ** 2, 0.0).sum(axis=0)
+    mean = utilization.sum(axis=0) / divisor
+    squares = np.where(has_resource, (utilization - mean) ** 2, 0.0).sum(axis=0)
     return np.where(count > 1, np.sqrt(squares / divisor), 0.0)

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from orchestrator.scheduler.framework import Block, Filter, Nodes, Normalize, Score
-from orchestrator.scheduler.node_facts import NodeFacts
+from orchestrator.scheduler.node_facts import NodeInfo
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Snapshot
 
@@ -35,7 +35,7 @@ class DynamicResources(Filter):
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
         assert nodes.snapshot.devices is not None
         rejected: dict[str, Block] = {}
-        for index, (reason, _) in enumerate(nodes.snapshot.devices.verdicts(shape, _facts(nodes))):
+        for index, (reason, _) in enumerate(nodes.snapshot.devices.verdicts(shape, _iter_node_infos(nodes))):
             if reason:
                 if reason not in rejected:
                     rejected[reason] = Block(nodes.none(), reason, False)
@@ -53,8 +53,8 @@ class PreferredDevices(Score):
 
     def score(self, shape: Shape, nodes: Nodes) -> Ints:
         assert nodes.snapshot.devices is not None
-        return np.fromiter(nodes.snapshot.devices.scores(shape, _facts(nodes)), np.int64)
+        return np.fromiter(nodes.snapshot.devices.scores(shape, _iter_node_infos(nodes)), np.int64)
 
 
-def _facts(nodes: Nodes) -> Iterator[NodeFacts | None]:
+def _iter_node_infos(nodes: Nodes) -> Iterator[NodeInfo | None]:
     return (nodes.snapshot.facts[column] for column in nodes.indexes())

@@ -17,7 +17,7 @@ from orchestrator.scheduler.snapshot import PODS, Ints
 TOO_MANY_PODS = "Too many pods"
 
 
-class Fit(Filter):
+class NodeResourcesFit(Filter):
     """Gives a separate reason for each insufficient resource of a node."""
 
     name = "NodeResourcesFit"
@@ -28,7 +28,7 @@ class Fit(Filter):
         self._ignored_groups = frozenset(ignored_groups)
         self._with_devices = False
 
-    def leave_to_devices(self) -> None:
+    def skip_device_resources(self) -> None:
         """For a profile with DynamicResources: a node needs no extended resource that a DeviceClass provides."""
         self._with_devices = True
 
@@ -39,10 +39,10 @@ class Fit(Filter):
             if self._is_ignored(name):
                 continue
             allocatable = nodes.allocatable(name)
-            short = allocatable - nodes.used(name) < amount
+            insufficient = allocatable - nodes.used(name) < amount
             if devices is not None and name in devices.inventory.extended:
-                short &= allocatable > 0  # DynamicResources checks the nodes that lack this resource
-            blocks.append(Block(short, f"Insufficient {name}", allocatable >= amount))
+                insufficient &= allocatable > 0  # DynamicResources checks the nodes that lack this resource
+            blocks.append(Block(insufficient, f"Insufficient {name}", allocatable >= amount))
         return blocks
 
     def _is_ignored(self, name: str) -> bool:
@@ -50,7 +50,7 @@ class Fit(Filter):
         return bool(slash) and (name in self._ignored or group in self._ignored_groups)
 
 
-class Strategy(Enum):
+class FitStrategy(Enum):
     LEAST = LEAST_ALLOCATED
     MOST = MOST_ALLOCATED
     RATIO = RATIO
@@ -60,7 +60,7 @@ class Strategy(Enum):
 class FitScoring:
     """How utilization becomes a score. ``points`` are (utilization percent, score 0..10) for the ratio strategy."""
 
-    strategy: Strategy = Strategy.LEAST
+    strategy: FitStrategy = FitStrategy.LEAST
     resources: tuple[tuple[str, int], ...] = (("cpu", 1), ("memory", 1))
     points: tuple[tuple[int, int], ...] = ((0, 0), (100, CUSTOM_MAX_SCORE))
 
@@ -75,42 +75,42 @@ class FitScore(Score):
     def score(self, shape: Shape, nodes: Nodes) -> Ints:
         total = np.zeros(len(nodes), np.int64)
         weights = np.zeros(len(nodes), np.int64)
-        ratio = self.scoring.strategy is Strategy.RATIO
+        ratio = self.scoring.strategy is FitStrategy.RATIO
         for name, weight in self.scoring.resources:
-            requested, capacity = fullness(name, shape, nodes)
-            counted = capacity > 0
-            points = self._points(requested, np.where(counted, capacity, 1))
+            requested, capacity = requested_and_capacity(name, shape, nodes)
+            counts = capacity > 0
+            points = self._score_utilization(requested, np.where(counts, capacity, 1))
             if ratio:
-                counted &= points > 0
-            total += np.where(counted, points * weight, 0)
-            weights += np.where(counted, weight, 0)
+                counts &= points > 0
+            total += np.where(counts, points * weight, 0)
+            weights += np.where(counts, weight, 0)
         divisor = np.where(weights > 0, weights, 1)
         if ratio:
             return np.floor(total / divisor + 0.5).astype(np.int64)
         return total // divisor
 
-    def _points(self, requested: Ints, capacity: Ints) -> Ints:
-        over = requested > capacity
+    def _score_utilization(self, requested: Ints, capacity: Ints) -> Ints:
+        overcommitted = requested > capacity
         match self.scoring.strategy:
-            case Strategy.LEAST:
-                return np.where(over, 0, (capacity - requested) * MAX_SCORE // capacity)
-            case Strategy.MOST:
+            case FitStrategy.LEAST:
+                return np.where(overcommitted, 0, (capacity - requested) * MAX_SCORE // capacity)
+            case FitStrategy.MOST:
                 return np.minimum(requested, capacity) * MAX_SCORE // capacity
-            case Strategy.RATIO:
-                return self._line(np.where(over, 100, requested * 100 // capacity))
+            case FitStrategy.RATIO:
+                return self._interpolate_score(np.where(overcommitted, 100, requested * 100 // capacity))
 
-    def _line(self, utilization: Ints) -> Ints:
+    def _interpolate_score(self, utilization: Ints) -> Ints:
         """Interpolates linearly between the points. Integer division truncates towards zero, as in Go."""
-        points = [(at, score * (MAX_SCORE // CUSTOM_MAX_SCORE)) for at, score in self.scoring.points]
+        points = [(percent, score * (MAX_SCORE // CUSTOM_MAX_SCORE)) for percent, score in self.scoring.points]
         result = np.full(len(utilization), points[-1][1], np.int64)
-        for (left, low), (right, high) in reversed(list(pairwise(points))):
-            rise = (high - low) * (utilization - left)
-            here = low + np.sign(rise) * (np.abs(rise) // (right - left))
-            result = np.where(utilization <= right, here, result)
+        for (start, low), (end, high) in reversed(list(pairwise(points))):
+            rise = (high - low) * (utilization - start)
+            interpolated = low + np.sign(rise) * (np.abs(rise) // (end - start))
+            result = np.where(utilization <= end, interpolated, result)
         return np.where(utilization <= points[0][0], points[0][1], result)
 
 
-def fullness(name: str, shape: Shape, nodes: Nodes) -> tuple[Ints, Ints]:
+def requested_and_capacity(name: str, shape: Shape, nodes: Nodes) -> tuple[Ints, Ints]:
     """(requested with this pod, capacity) of a resource for scoring. Capacity is 0 where the resource does not
     count."""
     capacity = nodes.allocatable(name)

@@ -12,45 +12,45 @@ from collections.abc import Sequence
 import numpy as np
 
 from orchestrator.scheduler.plugins.spread_constraints import HardConstraint
-from orchestrator.scheduler.plugins.spread_groups import MAX_GROUPS, Key
+from orchestrator.scheduler.plugins.spread_groups import MAX_GROUPS, GroupKey
 from orchestrator.scheduler.snapshot import Ints, Mask
 
 
-class HardGroups:
+class HardSpreadGroups:
     """Tracks which groups are feasible. ``members`` has each group's nodes, without those that other filters reject."""
 
-    def __init__(self, constraints: Sequence[HardConstraint], members: dict[Key, Ints]) -> None:
+    def __init__(self, constraints: Sequence[HardConstraint], members: dict[GroupKey, Ints]) -> None:
         self.members = members
         self._constraints = constraints
-        self._tallies = [Counter(constraint.totals[constraint.known].tolist()) for constraint in constraints]
+        self._tallies = [Counter(constraint.totals[constraint.eligible_domains].tolist()) for constraint in constraints]
         """For each constraint: a number of matching pods -> how many domains have that many."""
 
-    def weigh(self, feasible: Mask) -> None:
+    def update_weights(self, feasible: Mask) -> None:
         """Does nothing: these constraints do not depend on which nodes are feasible."""
 
-    def scores(self, keys: Sequence[Key]) -> list[int | None]:
+    def scores(self, keys: Sequence[GroupKey]) -> list[int | None]:
         """0 for each group whose nodes are feasible, None for the others."""
-        return [0 if self._open(key) else None for key in keys]
+        return [0 if self._is_group_feasible(key) else None for key in keys]
 
-    def _open(self, key: Key) -> bool:
+    def _is_group_feasible(self, key: GroupKey) -> bool:
         for constraint, tally, value in zip(self._constraints, self._tallies, key, strict=True):
             total = value if constraint.by_node else int(constraint.totals[value])
             if (
-                total + int(constraint.spread.self_matching) - self._fewest(constraint, tally)
+                total + int(constraint.spread.self_matching) - self._min_domain_count(constraint, tally)
                 > constraint.spread.max_skew
             ):
                 return False
         return True
 
-    def _fewest(self, constraint: HardConstraint, tally: Counter[int]) -> int:
-        return 0 if len(constraint.known) < constraint.spread.min_domains else min(tally, default=2**31)
+    def _min_domain_count(self, constraint: HardConstraint, tally: Counter[int]) -> int:
+        return 0 if len(constraint.eligible_domains) < constraint.spread.min_domains else min(tally, default=2**31)
 
-    def placed(self, column: int, key: Key) -> Key:
-        moved = list(key)
+    def on_pod_placed(self, column: int, key: GroupKey) -> GroupKey:
+        new_key = list(key)
         for index, constraint in enumerate(self._constraints):
             domain = constraint.domains[column]
             before = int(constraint.totals[domain])
-            constraint.placed(column)
+            constraint.on_pod_placed(column)
             after = int(constraint.totals[domain])
             if after == before:
                 continue
@@ -60,11 +60,11 @@ class HardGroups:
             if not tally[before]:
                 del tally[before]
             if constraint.by_node:
-                moved[index] = after
-        return tuple(moved)
+                new_key[index] = after
+        return tuple(new_key)
 
 
-def hard_groups(constraints: Sequence[HardConstraint], candidates: Mask) -> HardGroups | None:
+def build_hard_groups(constraints: Sequence[HardConstraint], candidates: Mask) -> HardSpreadGroups | None:
     """Groups the candidate nodes that the constraints treat alike.
 
     Returns None if there would be more than ``MAX_GROUPS`` groups, or if placing one pod could affect only some nodes
@@ -85,7 +85,7 @@ def hard_groups(constraints: Sequence[HardConstraint], candidates: Mask) -> Hard
         return None
     groups = inverse.reshape(-1)
     members = {tuple(map(int, key)): columns[groups == index] for index, key in enumerate(distinct.T)}
-    return HardGroups(constraints, members)
+    return HardSpreadGroups(constraints, members)
 
 
 def _has_one_node_per_domain(domains: Ints, eligible: Mask) -> bool:

@@ -9,9 +9,9 @@ from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Snapshot
 
 MIB = 1024 * 1024
-LEAST_BYTES = 23 * MIB
+MIN_BYTES = 23 * MIB
 """Images of less than this total size on a node give no score."""
-MOST_BYTES_PER_IMAGE = 1000 * MIB
+MAX_BYTES_PER_IMAGE = 1000 * MIB
 
 
 class ImageLocality(Score):
@@ -23,13 +23,13 @@ class ImageLocality(Score):
 
     def score(self, shape: Shape, nodes: Nodes) -> Ints:
         snapshot = nodes.snapshot
-        there = np.zeros(snapshot.size, np.int64)
+        present_bytes = np.zeros(snapshot.size, np.int64)
         for image in shape.images:
             sizes = snapshot.images.get(image)
             if sizes:
                 spread = len(sizes) / snapshot.node_count
-                there[list(sizes)] += np.array([int(size * spread) for size in sizes.values()], np.int64)
-        most = MOST_BYTES_PER_IMAGE * len(shape.images)
-        clamped = np.clip(nodes.cut(there), LEAST_BYTES, most)
-        score: Ints = MAX_SCORE * (clamped - LEAST_BYTES) // (most - LEAST_BYTES)
+                present_bytes[list(sizes)] += np.array([int(size * spread) for size in sizes.values()], np.int64)
+        max_bytes = MAX_BYTES_PER_IMAGE * len(shape.images)
+        clamped = np.clip(nodes.cut(present_bytes), MIN_BYTES, max_bytes)
+        score: Ints = MAX_SCORE * (clamped - MIN_BYTES) // (max_bytes - MIN_BYTES)
         return score

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from orchestrator.scheduler.counters import AFFINITY, ANTI_AFFINITY, totals
+from orchestrator.scheduler.counters import AFFINITY, ANTI_AFFINITY, sum_by_domain
 from orchestrator.scheduler.framework import MAX_SCORE, Block, Filter, Nodes, Scope, Score
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
@@ -33,8 +33,8 @@ class InterPodAffinity(Filter):
         blocks = self.session(shape, nodes.snapshot).blocks()
         return [Block(nodes.cut(block.nodes), block.reason, block.resolvable) for block in blocks]
 
-    def session(self, shape: Shape, snapshot: Snapshot) -> FilterSession:
-        return FilterSession(shape, snapshot)
+    def session(self, shape: Shape, snapshot: Snapshot) -> AffinityFilterSession:
+        return AffinityFilterSession(shape, snapshot)
 
 
 class InterPodAffinityScore(Score):
@@ -59,11 +59,11 @@ class InterPodAffinityScore(Score):
         feasible = nodes.snapshot.present[: nodes.snapshot.size]
         return nodes.cut(self.session(shape, nodes.snapshot).scores(feasible))
 
-    def session(self, shape: Shape, snapshot: Snapshot) -> ScoreSession:
-        return ScoreSession(shape, snapshot, self._hard_weight)
+    def session(self, shape: Shape, snapshot: Snapshot) -> AffinityScoreSession:
+        return AffinityScoreSession(shape, snapshot, self._hard_weight)
 
 
-class _Domains:
+class _DomainSums:
     """Adds up per-node values for each domain of one topology key."""
 
     def __init__(self, snapshot: Snapshot, topology: str) -> None:
@@ -71,10 +71,10 @@ class _Domains:
         self.sums = np.zeros(int(self.ids.max(initial=0)) + 1, np.int64)
 
     def add(self, by_node: Ints) -> None:
-        summed = totals(by_node, self.ids)
+        summed = sum_by_domain(by_node, self.ids)
         self.sums[: len(summed)] += summed
 
-    def placed(self, column: int, amount: int) -> None:
+    def add_at_node(self, column: int, amount: int) -> None:
         domain = self.ids[column]
         if domain:
             self.sums[domain] += amount
@@ -84,114 +84,116 @@ class _Domains:
         return sums
 
 
-def _matches(term: PodTerm, shape: Shape, snapshot: Snapshot) -> bool:
+def _selects_own_pod(term: PodTerm, shape: Shape, snapshot: Snapshot) -> bool:
     """Whether the pod's term selects the pod itself."""
     return term.pods.matches(shape.namespace, shape.labels, lambda name: snapshot.namespaces.get(name, {}))
 
 
-class FilterSession:
+class AffinityFilterSession:
     def __init__(self, shape: Shape, snapshot: Snapshot) -> None:
         self._size = snapshot.size
         terms = shape.terms
-        self._affinity = [_Domains(snapshot, term.topology) for term in terms.affinity]
-        self._first = all(_matches(term, shape, snapshot) for term in terms.affinity)
+        self._affinity = [_DomainSums(snapshot, term.topology) for term in terms.affinity]
+        self._selects_itself = all(_selects_own_pod(term, shape, snapshot) for term in terms.affinity)
         if terms.affinity:
-            together = snapshot.counters.counts(tuple(term.pods for term in terms.affinity), terminating=True)
+            matching_counts = snapshot.counters.counts(tuple(term.pods for term in terms.affinity), terminating=True)
             for domains in self._affinity:
-                domains.add(together[: self._size].astype(np.int64))
-        self._anti = [(_Domains(snapshot, t.topology), _matches(t, shape, snapshot)) for t in terms.anti_affinity]
+                domains.add(matching_counts[: self._size].astype(np.int64))
+        self._anti = [
+            (_DomainSums(snapshot, t.topology), _selects_own_pod(t, shape, snapshot)) for t in terms.anti_affinity
+        ]
         for term, (domains, _) in zip(terms.anti_affinity, self._anti, strict=True):
             counts = snapshot.counters.counts((term.pods,), terminating=True)
             domains.add(counts[: self._size].astype(np.int64))
-        self._existing: dict[str, _Domains] = {}
+        self._existing: dict[str, _DomainSums] = {}
         for role, existing in snapshot.counters.existing_terms(shape.namespace, shape.labels):
             if role == ANTI_AFFINITY:
                 topology = existing.term.topology
-                there = self._existing.setdefault(topology, _Domains(snapshot, topology))
-                there.add(existing.counts[: self._size].astype(np.int64))
+                existing_domains = self._existing.setdefault(topology, _DomainSums(snapshot, topology))
+                existing_domains.add(existing.counts[: self._size].astype(np.int64))
 
     def blocks(self) -> Sequence[Block]:
         """Rejects each node for the first reason that applies: the pod's affinity, its anti-affinity, or the
         anti-affinity of placed pods."""
-        open_ = np.ones(self._size, np.bool_)
+        feasible = np.ones(self._size, np.bool_)
         blocks: list[Block] = []
-        for found, reason, resolvable in (
-            (self._lacks_affinity(), REASON_AFFINITY, False),
-            (self._has_match([domains for domains, _ in self._anti]), REASON_ANTI_AFFINITY, True),
-            (self._has_match(list(self._existing.values())), REASON_EXISTING, True),
+        for violating, reason, resolvable in (
+            (self._nodes_lacking_affinity(), REASON_AFFINITY, False),
+            (self._nodes_with_matches([domains for domains, _ in self._anti]), REASON_ANTI_AFFINITY, True),
+            (self._nodes_with_matches(list(self._existing.values())), REASON_EXISTING, True),
         ):
-            blocked = open_ & found
+            blocked = feasible & violating
             blocks.append(Block(blocked, reason, resolvable))
-            open_ &= ~blocked
+            feasible &= ~blocked
         return blocks
 
-    def _lacks_affinity(self) -> Mask:
+    def _nodes_lacking_affinity(self) -> Mask:
         """Nodes without the pods that required affinity selects. The first pod of a group that selects itself needs
         only the topology labels."""
         missing = np.zeros(self._size, np.bool_)
         anywhere = any(domains.sums.any() for domains in self._affinity)
         for domains in self._affinity:
             missing |= domains.ids == 0
-            if anywhere or not self._first:
+            if anywhere or not self._selects_itself:
                 missing |= domains.by_node() <= 0
         return missing
 
-    def _has_match(self, found: Sequence[_Domains]) -> Mask:
+    def _nodes_with_matches(self, domain_sums: Sequence[_DomainSums]) -> Mask:
         matched = np.zeros(self._size, np.bool_)
-        for domains in found:
+        for domains in domain_sums:
             matched |= domains.by_node() > 0
         return matched
 
     def placed(self, column: int) -> None:
-        for domains in self._affinity if self._first else ():
-            domains.placed(column, 1)
+        for domains in self._affinity if self._selects_itself else ():
+            domains.add_at_node(column, 1)
         for domains, matches in self._anti:
             if matches:
-                domains.placed(column, 1)
+                domains.add_at_node(column, 1)
 
 
-class ScoreSession:
+class AffinityScoreSession:
     def __init__(self, shape: Shape, snapshot: Snapshot, hard_weight: int) -> None:
         self._snapshot = snapshot
-        self._keys: dict[str, _Domains] = {}
-        self._own: dict[str, int] = {}
+        self._sums_by_topology: dict[str, _DomainSums] = {}
+        self._increment_by_topology: dict[str, int] = {}
         """What one more pod of the shape adds to the sum of its domain, by topology key."""
         for term in shape.terms.preferred:
             counts = snapshot.counters.counts((term.pods,), terminating=True)
-            self._add(term, counts, term.weight)
-            self._itself(term, shape, 2 * term.weight)
+            self._add_term(term, counts, term.weight)
+            self._add_self_matching_term(term, shape, 2 * term.weight)
         for term in shape.terms.affinity:
-            self._itself(term, shape, hard_weight)
+            self._add_self_matching_term(term, shape, hard_weight)
         for role, existing in snapshot.counters.existing_terms(shape.namespace, shape.labels):
             if role != ANTI_AFFINITY:
                 weight = hard_weight if role == AFFINITY else existing.term.weight
-                self._add(existing.term, existing.counts, weight)
+                self._add_term(existing.term, existing.counts, weight)
 
-    def _itself(self, term: PodTerm, shape: Shape, amount: int) -> None:
+    def _add_self_matching_term(self, term: PodTerm, shape: Shape, amount: int) -> None:
         """Counts a term that selects pods of its own shape: each placed pod adds to the score of the next one."""
-        if _matches(term, shape, self._snapshot):
-            self._own[term.topology] = self._own.get(term.topology, 0) + amount
+        if _selects_own_pod(term, shape, self._snapshot):
+            self._increment_by_topology[term.topology] = self._increment_by_topology.get(term.topology, 0) + amount
 
-    def _add(self, term: PodTerm, counts: np.ndarray[tuple[int], np.dtype[np.int32]], weight: int) -> None:
-        domains = self._domains(term.topology)
+    def _add_term(self, term: PodTerm, counts: np.ndarray[tuple[int], np.dtype[np.int32]], weight: int) -> None:
+        domains = self._get_domain_sums(term.topology)
         domains.add(counts[: self._snapshot.size].astype(np.int64) * weight)
 
-    def _domains(self, topology: str) -> _Domains:
-        known = self._keys.get(topology)
-        if known is None:
-            known = self._keys[topology] = _Domains(self._snapshot, topology)
-        return known
+    def _get_domain_sums(self, topology: str) -> _DomainSums:
+        sums = self._sums_by_topology.get(topology)
+        if sums is None:
+            sums = self._sums_by_topology[topology] = _DomainSums(self._snapshot, topology)
+        return sums
 
     def scores(self, feasible: Mask) -> Ints:
         raw = np.zeros(len(feasible), np.int64)
-        for domains in self._keys.values():
+        for domains in self._sums_by_topology.values():
             raw += domains.by_node()
-        some = raw[feasible]
-        lowest, highest = int(some.min(initial=2**62)), int(some.max(initial=-(2**62)))
+        feasible_scores = raw[feasible]
+        lowest, highest = int(feasible_scores.min(initial=2**62)), int(feasible_scores.max(initial=-(2**62)))
         if highest <= lowest:
             return np.zeros(len(feasible), np.int64)
         return (MAX_SCORE * ((raw - lowest) / (highest - lowest))).astype(np.int64)
 
     def placed(self, column: int) -> None:
-        for topology, amount in self._own.items():
-            self._domains(topology).placed(column, amount)
+        for topology, amount in self._increment_by_topology.items():
+            self._get_domain_sums(topology).add_at_node(column, amount)

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 import numpy as np
 
 from orchestrator.scheduler.framework import Block, Filter, Nodes, Normalize, Scope, Score
-from orchestrator.scheduler.node_selector import NAME_FIELD, NodeTerm, Preference, Requirement
+from orchestrator.scheduler.node_selector import NAME_FIELD, NodeRequirement, NodeTerm, PreferredNodeTerm
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
 
@@ -33,28 +33,28 @@ class NodeAffinity(Filter):
         return bool(shape.node_selector) or shape.node_terms is not None or self._added is not None
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
-        mine = Block(~matching_nodes(shape, nodes), REASON, False)
+        pod_block = Block(~matching_nodes(shape, nodes), REASON, False)
         if self._added is None:
-            return [mine]
-        enforced = ~any_term(self._added, nodes)
-        return [Block(enforced, REASON_ENFORCED, False), Block(mine.nodes & ~enforced, REASON, False)]
+            return [pod_block]
+        enforced = ~match_any_term(self._added, nodes)
+        return [Block(enforced, REASON_ENFORCED, False), Block(pod_block.nodes & ~enforced, REASON, False)]
 
 
-class NodeNames(Filter):
+class NodeNameTerms(Filter):
     """Required terms that list node names. They exclude all other nodes before any other filter runs."""
 
     name = "NodeAffinity"
     scope = Scope.STATIC
 
     def applies(self, shape: Shape, snapshot: Snapshot) -> bool:
-        return _names(shape) is not None
+        return _required_node_names(shape) is not None
 
     def refuses(self, shape: Shape, snapshot: Snapshot) -> str:
-        return "" if _names(shape) else REASON_CONFLICT
+        return "" if _required_node_names(shape) else REASON_CONFLICT
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
-        names = _names(shape) or frozenset()
-        return [Block(~_among(names, nodes), REASON_NAMES, False)]
+        names = _required_node_names(shape) or frozenset()
+        return [Block(~_match_names(names, nodes), REASON_NAMES, False)]
 
 
 class PreferredNodeAffinity(Score):
@@ -63,7 +63,7 @@ class PreferredNodeAffinity(Score):
     scope = Scope.STATIC
     normalize = Normalize.HIGHEST_IS_BEST
 
-    def __init__(self, added: Sequence[Preference] = ()) -> None:
+    def __init__(self, added: Sequence[PreferredNodeTerm] = ()) -> None:
         self._added = tuple(added)
 
     def applies(self, shape: Shape, snapshot: Snapshot) -> bool:
@@ -73,7 +73,7 @@ class PreferredNodeAffinity(Score):
         total = np.zeros(len(nodes), np.int64)
         for preference in (*shape.node_preferences, *self._added):
             if preference.weight and not preference.term.empty:
-                total += preference.weight * _term(preference.term, nodes)
+                total += preference.weight * _match_term(preference.term, nodes)
         return total
 
 
@@ -84,55 +84,55 @@ def matching_nodes(shape: Shape, nodes: Nodes) -> Mask:
         labels = nodes.snapshot.label(key)
         allowed &= nodes.cut(labels.ids) == labels.values.get(value, -1)
     if shape.node_terms is not None:
-        allowed &= any_term(shape.node_terms, nodes)
+        allowed &= match_any_term(shape.node_terms, nodes)
     return allowed
 
 
-def any_term(terms: Sequence[NodeTerm], nodes: Nodes) -> Mask:
+def match_any_term(terms: Sequence[NodeTerm], nodes: Nodes) -> Mask:
     """The nodes that match at least one of the terms."""
     matched = nodes.none()
     for term in terms:
         if not term.empty:
-            matched |= _term(term, nodes)
+            matched |= _match_term(term, nodes)
     return matched
 
 
-def _among(names: Iterable[str], nodes: Nodes) -> Mask:
+def _match_names(names: Iterable[str], nodes: Nodes) -> Mask:
     """The nodes with these names, looked up by name instead of searching all nodes."""
     columns = nodes.snapshot.columns
-    found = [columns[name] for name in names if name in columns]
+    named_columns = [columns[name] for name in names if name in columns]
     if nodes.columns is not None:
-        among: Mask = np.isin(nodes.columns, found)
-        return among
+        matching: Mask = np.isin(nodes.columns, named_columns)
+        return matching
     mask = nodes.none()
-    mask[found] = True
+    mask[named_columns] = True
     return mask
 
 
-def _names(shape: Shape) -> frozenset[str] | None:
+def _required_node_names(shape: Shape) -> frozenset[str] | None:
     """The only node names that the required terms can match; None if some term does not restrict names."""
     if not shape.node_terms:
         return None
-    tied = [term.names() for term in shape.node_terms]
-    return None if None in tied else frozenset().union(*(names for names in tied if names))
+    names_by_term = [term.names() for term in shape.node_terms]
+    return None if None in names_by_term else frozenset().union(*(names for names in names_by_term if names))
 
 
-def _term(term: NodeTerm, nodes: Nodes) -> Mask:
+def _match_term(term: NodeTerm, nodes: Nodes) -> Mask:
     allowed = nodes.every()
     for requirement in term.labels:
-        allowed &= _label(requirement, nodes)
+        allowed &= _match_label_requirement(requirement, nodes)
     for requirement in term.fields:
         if requirement.key == NAME_FIELD and requirement.operator == "In":
-            allowed &= _among(requirement.values, nodes)
+            allowed &= _match_names(requirement.values, nodes)
         elif requirement.key == NAME_FIELD:
-            allowed &= np.array([requirement.holds(name) for name in nodes.names()], np.bool_)
+            allowed &= np.array([requirement.matches(name) for name in nodes.names()], np.bool_)
         else:
             allowed[:] = False
     return allowed
 
 
-def _label(requirement: Requirement, nodes: Nodes) -> Mask:
+def _match_label_requirement(requirement: NodeRequirement, nodes: Nodes) -> Mask:
     labels = nodes.snapshot.label(requirement.key)
-    verdicts = np.array([requirement.holds(None), *map(requirement.holds, labels.values)], np.bool_)
-    found: Mask = verdicts[nodes.cut(labels.ids)]
-    return found
+    verdicts = np.array([requirement.matches(None), *map(requirement.matches, labels.values)], np.bool_)
+    matching: Mask = verdicts[nodes.cut(labels.ids)]
+    return matching

@@ -22,5 +22,5 @@ class NodeName(Filter):
         blocked = nodes.every()
         column = nodes.snapshot.columns.get(shape.node_name)
         if column is not None:
-            blocked[[index for index, at in enumerate(nodes.indexes()) if at == column]] = False
+            blocked[[index for index, node_column in enumerate(nodes.indexes()) if node_column == column]] = False
         return [Block(blocked, REASON, False)]

@@ -11,7 +11,7 @@ from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Mask, Snapshot
 
 REASON = "node(s) didn't have free ports for the requested pod ports"
-ANY = "0.0.0.0"
+ANY_ADDRESS = "0.0.0.0"
 
 
 class NodePorts(Filter):
@@ -22,13 +22,13 @@ class NodePorts(Filter):
         return bool(shape.ports)
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
-        return [Block(nodes.cut(_taken(shape, nodes.snapshot)) | (np.asarray(nodes.extra) > 0), REASON)]
+        return [Block(nodes.cut(_find_port_conflicts(shape, nodes.snapshot)) | (np.asarray(nodes.extra) > 0), REASON)]
 
 
-def _taken(shape: Shape, snapshot: Snapshot) -> Mask:
+def _find_port_conflicts(shape: Shape, snapshot: Snapshot) -> Mask:
     taken = np.zeros(snapshot.size, np.bool_)
     for protocol, address, port in shape.ports:
         for column, addresses in snapshot.ports.get((protocol, port), {}).items():
-            if address == ANY or address in addresses or ANY in addresses:
+            if address == ANY_ADDRESS or address in addresses or ANY_ADDRESS in addresses:
                 taken[column] = True
     return taken

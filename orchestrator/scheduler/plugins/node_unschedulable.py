@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from orchestrator.scheduler.framework import Block, Filter, Nodes, Scope
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Snapshot
-from orchestrator.scheduler.taints import NO_SCHEDULE, UNSCHEDULABLE, Taint, tolerated
+from orchestrator.scheduler.taints import NO_SCHEDULE, UNSCHEDULABLE, Taint, is_tolerated
 
 REASON = "node(s) were unschedulable"
 _TAINT = Taint(UNSCHEDULABLE, "", NO_SCHEDULE)
@@ -18,7 +18,7 @@ class NodeUnschedulable(Filter):
     scope = Scope.STATIC
 
     def applies(self, shape: Shape, snapshot: Snapshot) -> bool:
-        return not tolerated(_TAINT, shape.tolerations)
+        return not is_tolerated(_TAINT, shape.tolerations)
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
         return [Block(nodes.cut(nodes.snapshot.unschedulable), REASON, False)]

@@ -7,37 +7,41 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from orchestrator.scheduler.counters import Counts, totals
+from orchestrator.scheduler.counters import Counts, sum_by_domain
 from orchestrator.scheduler.framework import Nodes
 from orchestrator.scheduler.plugins.node_affinity import matching_nodes
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
-from orchestrator.scheduler.taints import keeps_out
-from orchestrator.scheduler.terms import HOSTNAME, Spread
+from orchestrator.scheduler.taints import has_untolerated_taint
+from orchestrator.scheduler.terms import HOSTNAME, SpreadRule
 
 
 class HardConstraint:
     """One ``DoNotSchedule`` constraint."""
 
-    def __init__(self, spread: Spread, shape: Shape, snapshot: Snapshot, labelled: Mask) -> None:
+    def __init__(self, spread: SpreadRule, shape: Shape, snapshot: Snapshot, labelled: Mask) -> None:
         self.spread = spread
         self.domains = snapshot.domains(spread.topology)
         self.by_node = spread.topology == HOSTNAME
-        self.eligible = labelled & _eligible(spread, shape, snapshot)
+        self.eligible = labelled & _find_eligible_nodes(spread, shape, snapshot)
         self.totals = np.zeros(int(self.domains.max(initial=0)) + 1, np.int64)
-        summed = totals(_counts(spread, snapshot), self.domains, self.eligible)
+        summed = sum_by_domain(_count_matching_pods(spread, snapshot), self.domains, self.eligible)
         self.totals[: len(summed)] = summed
-        there = np.zeros(len(self.totals), np.bool_)
-        there[self.domains[self.eligible]] = True
-        self.known = np.flatnonzero(there)
+        has_eligible_node = np.zeros(len(self.totals), np.bool_)
+        has_eligible_node[self.domains[self.eligible]] = True
+        self.eligible_domains = np.flatnonzero(has_eligible_node)
 
-    def too_many(self) -> Mask:
+    def nodes_over_max_skew(self) -> Mask:
         spread = self.spread
-        fewest = 0 if len(self.known) < spread.min_domains else int(self.totals[self.known].min(initial=2**31))
+        fewest = (
+            0
+            if len(self.eligible_domains) < spread.min_domains
+            else int(self.totals[self.eligible_domains].min(initial=2**31))
+        )
         over: Mask = self.totals + int(spread.self_matching) - fewest > spread.max_skew
         return over[self.domains]
 
-    def placed(self, column: int) -> None:
+    def on_pod_placed(self, column: int) -> None:
         if self.spread.self_matching and self.spread.counting and self.eligible[column]:
             self.totals[self.domains[column]] += 1
 
@@ -46,28 +50,28 @@ class SoftConstraint:
     """One ``ScheduleAnyway`` constraint. ``matching``: the matching pods in each node's domain, each worth
     ``weight``."""
 
-    def __init__(self, spread: Spread, shape: Shape, snapshot: Snapshot, taking_part: Mask) -> None:
+    def __init__(self, spread: SpreadRule, shape: Shape, snapshot: Snapshot, participating: Mask) -> None:
         self.spread = spread
         self.domains = snapshot.domains(spread.topology)
         self.by_node = spread.topology == HOSTNAME
         self.weight = 0.0
         self.counts_itself = spread.self_matching and spread.counting
-        counts = _counts(spread, snapshot)
+        counts = _count_matching_pods(spread, snapshot)
         if self.by_node:
-            self.eligible = taking_part
+            self.eligible = participating
             self.matching = np.where(self.domains > 0, counts, 0).astype(np.int64)
         else:
-            self.eligible = taking_part & _eligible(spread, shape, snapshot)
+            self.eligible = participating & _find_eligible_nodes(spread, shape, snapshot)
             summed = np.zeros(int(self.domains.max(initial=0)) + 1, np.int64)
-            some = totals(counts, self.domains, self.eligible)
-            summed[: len(some)] = some
+            domain_sums = sum_by_domain(counts, self.domains, self.eligible)
+            summed[: len(domain_sums)] = domain_sums
             self.matching = summed[self.domains]
 
-    def weigh(self, feasible: Mask, count: int) -> None:
+    def update_weight(self, feasible: Mask, count: int) -> None:
         size = count if self.by_node else np.count_nonzero(np.bincount(self.domains[feasible]))
         self.weight = math.log(size + 2)
 
-    def placed(self, column: int) -> Ints | int | None:
+    def on_pod_placed(self, column: int) -> Ints | int | None:
         """Counts a placed pod. Returns the columns whose number of matching pods changed."""
         if not self.counts_itself:
             return None
@@ -82,25 +86,25 @@ class SoftConstraint:
         return members
 
 
-def _counts(spread: Spread, snapshot: Snapshot) -> Counts:
+def _count_matching_pods(spread: SpreadRule, snapshot: Snapshot) -> Counts:
     if not spread.counting:
         return np.zeros(snapshot.size, np.int32)
     return snapshot.counters.counts((spread.pods,), terminating=False)[: snapshot.size]
 
 
-def _eligible(spread: Spread, shape: Shape, snapshot: Snapshot) -> Mask:
+def _find_eligible_nodes(spread: SpreadRule, shape: Shape, snapshot: Snapshot) -> Mask:
     """The nodes whose pods count for the constraint (node inclusion policies, KEP-3094)."""
     nodes = Nodes(snapshot, shape)
     eligible = snapshot.present[: snapshot.size].copy()
     if spread.honor_affinity:
         eligible &= matching_nodes(shape, nodes)
     if spread.honor_taints:
-        out = np.array([keeps_out(taints, shape.tolerations) for taints in snapshot.taint_sets])
-        eligible &= ~out[snapshot.taint_ids[: snapshot.size]]
+        untolerated = np.array([has_untolerated_taint(taints, shape.tolerations) for taints in snapshot.taint_sets])
+        eligible &= ~untolerated[snapshot.taint_ids[: snapshot.size]]
     return eligible
 
 
-def labelled_nodes(spreads: Sequence[Spread], snapshot: Snapshot) -> Mask:
+def labelled_nodes(spreads: Sequence[SpreadRule], snapshot: Snapshot) -> Mask:
     """The nodes that have a label for every topology key of these constraints."""
     labelled = snapshot.present[: snapshot.size].copy()
     for spread in spreads:

@@ -12,7 +12,12 @@ import numpy as np
 from orchestrator.scheduler.framework import Block, Filter, Nodes, Normalize, Scope, Score
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Snapshot
-from orchestrator.scheduler.taints import PREFER_NO_SCHEDULE, Toleration, keeps_out, unwelcome
+from orchestrator.scheduler.taints import (
+    PREFER_NO_SCHEDULE,
+    Toleration,
+    count_untolerated_soft_taints,
+    has_untolerated_taint,
+)
 
 REASON = "node(s) had untolerated taint(s)"
 
@@ -25,7 +30,7 @@ class TaintToleration(Filter):
         return len(snapshot.taint_sets) > 1
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
-        verdicts = np.array([keeps_out(taints, shape.tolerations) for taints in nodes.snapshot.taint_sets])
+        verdicts = np.array([has_untolerated_taint(taints, shape.tolerations) for taints in nodes.snapshot.taint_sets])
         return [Block(verdicts[nodes.cut(nodes.snapshot.taint_ids)], REASON, False)]
 
 
@@ -36,11 +41,13 @@ class TaintScore(Score):
     normalize = Normalize.LOWEST_IS_BEST
 
     def score(self, shape: Shape, nodes: Nodes) -> Ints:
-        soft = _soft(shape.tolerations)
-        counts = np.array([unwelcome(taints, soft) for taints in nodes.snapshot.taint_sets], np.int64)
-        found: Ints = counts[nodes.cut(nodes.snapshot.taint_ids)]
-        return found
+        soft = _select_soft_tolerations(shape.tolerations)
+        counts = np.array(
+            [count_untolerated_soft_taints(taints, soft) for taints in nodes.snapshot.taint_sets], np.int64
+        )
+        scores: Ints = counts[nodes.cut(nodes.snapshot.taint_ids)]
+        return scores
 
 
-def _soft(tolerations: Sequence[Toleration]) -> list[Toleration]:
+def _select_soft_tolerations(tolerations: Sequence[Toleration]) -> list[Toleration]:
     return [toleration for toleration in tolerations if toleration.effect in ("", PREFER_NO_SCHEDULE)]

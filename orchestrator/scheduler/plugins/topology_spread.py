@@ -11,9 +11,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from orchestrator.scheduler.framework import MAX_SCORE, Block, Filter, Nodes, Scope, Score
-from orchestrator.scheduler.plugins.hard_groups import HardGroups, hard_groups
+from orchestrator.scheduler.plugins.hard_groups import HardSpreadGroups, build_hard_groups
 from orchestrator.scheduler.plugins.spread_constraints import HardConstraint, SoftConstraint, labelled_nodes
-from orchestrator.scheduler.plugins.spread_groups import SpreadGroups, spread_groups
+from orchestrator.scheduler.plugins.spread_groups import SoftSpreadGroups, build_soft_groups
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
 
@@ -32,8 +32,8 @@ class TopologySpread(Filter):
         blocks = self.session(shape, nodes.snapshot).blocks()
         return [Block(nodes.cut(block.nodes), block.reason, block.resolvable) for block in blocks]
 
-    def session(self, shape: Shape, snapshot: Snapshot) -> HardSession:
-        return HardSession(shape, snapshot)
+    def session(self, shape: Shape, snapshot: Snapshot) -> HardSpreadSession:
+        return HardSpreadSession(shape, snapshot)
 
 
 class SpreadScore(Score):
@@ -48,11 +48,11 @@ class SpreadScore(Score):
         feasible = nodes.snapshot.present[: nodes.snapshot.size]
         return nodes.cut(self.session(shape, nodes.snapshot).scores(feasible))
 
-    def session(self, shape: Shape, snapshot: Snapshot) -> SoftSession:
-        return SoftSession(shape, snapshot)
+    def session(self, shape: Shape, snapshot: Snapshot) -> SoftSpreadSession:
+        return SoftSpreadSession(shape, snapshot)
 
 
-class HardSession:
+class HardSpreadSession:
     def __init__(self, shape: Shape, snapshot: Snapshot) -> None:
         hard = [spread for spread in shape.spreads if spread.hard]
         labelled = labelled_nodes(hard, snapshot)
@@ -61,38 +61,38 @@ class HardSession:
     def blocks(self) -> Sequence[Block]:
         blocks: list[Block] = []
         size = len(self._constraints[0].domains)
-        open_ = np.ones(size, np.bool_)
+        feasible = np.ones(size, np.bool_)
         for constraint in self._constraints:
             unlabelled = constraint.domains == 0
-            blocks.append(Block(open_ & unlabelled, REASON_LABEL, False))
-            open_ &= ~unlabelled
-            over = open_ & constraint.too_many()
+            blocks.append(Block(feasible & unlabelled, REASON_LABEL, False))
+            feasible &= ~unlabelled
+            over = feasible & constraint.nodes_over_max_skew()
             blocks.append(Block(over, REASON))
-            open_ &= ~over
+            feasible &= ~over
         return blocks
 
     def placed(self, column: int) -> None:
         for constraint in self._constraints:
-            constraint.placed(column)
+            constraint.on_pod_placed(column)
 
-    def groups(self, candidates: Mask) -> HardGroups | None:
+    def group_nodes(self, candidates: Mask) -> HardSpreadGroups | None:
         """Groups the candidate nodes that this filter treats alike, so that a run checks each group once.
 
         Returns None if grouping is impossible or gives more than ``MAX_GROUPS`` groups. Used only when no other plugin
         depends on the pods of other nodes.
         """
-        return hard_groups(self._constraints, candidates)
+        return build_hard_groups(self._constraints, candidates)
 
 
-class SoftSession:
+class SoftSpreadSession:
     """The fewer matching pods in a node's domains, the higher its score, scaled by the best and the worst node as
     upstream."""
 
     def __init__(self, shape: Shape, snapshot: Snapshot) -> None:
         soft = [spread for spread in shape.spreads if not spread.hard]
         present = snapshot.present[: snapshot.size]
-        self._taking_part = present if shape.spread_defaulted else labelled_nodes(soft, snapshot)
-        self._constraints = [SoftConstraint(spread, shape, snapshot, self._taking_part) for spread in soft]
+        self._participating = present if shape.spread_defaulted else labelled_nodes(soft, snapshot)
+        self._constraints = [SoftConstraint(spread, shape, snapshot, self._participating) for spread in soft]
         self._base = np.zeros(snapshot.size)
         for constraint in self._constraints:
             self._base += np.where(constraint.domains > 0, constraint.spread.max_skew - 1, 0)
@@ -100,43 +100,43 @@ class SoftSession:
         self._feasible: Mask = np.zeros(0, np.bool_)
         self._scored: Mask = present
 
-    def groups(self, feasible: Mask) -> SpreadGroups | None:
+    def group_nodes(self, feasible: Mask) -> SoftSpreadGroups | None:
         """Groups the feasible nodes that have equal scores, for a run without other cluster-wide plugins.
 
         Returns None if there are too many groups to be efficient.
         """
-        return spread_groups(self._constraints, self._taking_part, feasible)
+        return build_soft_groups(self._constraints, self._participating, feasible)
 
     def scores(self, feasible: Mask) -> Ints:
         if not np.array_equal(feasible, self._feasible):
-            self._weigh(feasible)
+            self._update_weights(feasible)
         raw, scored = self._raw, self._scored
-        some = raw[scored]
-        if not len(some):
+        raw_scores = raw[scored]
+        if not len(raw_scores):
             return np.zeros(len(raw), np.int64)
-        highest, lowest = some.max(), some.min()
+        highest, lowest = raw_scores.max(), raw_scores.min()
         if highest == 0:
             return np.where(scored, MAX_SCORE, 0)
         scaled = np.floor((highest + lowest - raw) * MAX_SCORE / highest)
         return np.where(scored, scaled, 0).astype(np.int64)
 
-    def _weigh(self, feasible: Mask) -> None:
+    def _update_weights(self, feasible: Mask) -> None:
         """Recomputes the constraints' weights, which depend on the number of domains with feasible nodes."""
         self._feasible = feasible.copy()
-        self._scored = feasible & self._taking_part
+        self._scored = feasible & self._participating
         scored = int(np.count_nonzero(self._scored))
         for constraint in self._constraints:
-            constraint.weigh(self._scored, scored)
-        self._raw = self._rounded(slice(None))
+            constraint.update_weight(self._scored, scored)
+        self._raw = self._compute_raw_scores(slice(None))
 
-    def _rounded(self, at: slice | Ints | int) -> NDArray[np.float64]:
-        raw = self._base[at]
+    def _compute_raw_scores(self, columns: slice | Ints | int) -> NDArray[np.float64]:
+        raw = self._base[columns]
         for constraint in self._constraints:
-            raw = raw + constraint.matching[at] * constraint.weight
+            raw = raw + constraint.matching[columns] * constraint.weight
         return np.floor(raw + 0.5)
 
     def placed(self, column: int) -> None:
         for constraint in self._constraints:
-            changed = constraint.placed(column)
+            changed = constraint.on_pod_placed(column)
             if changed is not None:
-                self._raw[changed] = self._rounded(changed)
+                self._raw[changed] = self._compute_raw_scores(changed)

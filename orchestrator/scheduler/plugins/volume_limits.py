@@ -19,24 +19,31 @@ class NodeVolumeLimits(Filter):
         return bool(shape.claims and snapshot.volumes.limits)
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
-        asked = dict(_attached(shape, nodes.snapshot))
+        requested = dict(_iter_attachable_volumes(shape, nodes.snapshot))
         full = nodes.none()
         for index, name in enumerate(nodes.names()):
             limits = nodes.snapshot.volumes.limits.get(name)
             if limits:
-                full[index] = _exceeds(asked, limits, nodes.snapshot, nodes.snapshot.columns[name])
+                full[index] = _exceeds_volume_limit(requested, limits, nodes.snapshot, nodes.snapshot.columns[name])
         return [Block(full, REASON)]
 
 
-def _exceeds(asked: dict[str, str], limits: dict[str, int], snapshot: Snapshot, column: int) -> bool:
+def _exceeds_volume_limit(requested: dict[str, str], limits: dict[str, int], snapshot: Snapshot, column: int) -> bool:
     pods = snapshot.on_node[column].values()
-    there = {volume: driver for pod in pods if pod.shape.claims for volume, driver in _attached(pod.shape, snapshot)}
-    held = Counter(there.values())
-    more = Counter(driver for volume, driver in asked.items() if volume not in there)
-    return any(driver in limits and held[driver] + count > limits[driver] for driver, count in more.items())
+    attached = {
+        volume: driver
+        for pod in pods
+        if pod.shape.claims
+        for volume, driver in _iter_attachable_volumes(pod.shape, snapshot)
+    }
+    attached_counts = Counter(attached.values())
+    new_counts = Counter(driver for volume, driver in requested.items() if volume not in attached)
+    return any(
+        driver in limits and attached_counts[driver] + count > limits[driver] for driver, count in new_counts.items()
+    )
 
 
-def _attached(shape: Shape, snapshot: Snapshot) -> Iterable[tuple[str, str]]:
+def _iter_attachable_volumes(shape: Shape, snapshot: Snapshot) -> Iterable[tuple[str, str]]:
     """(unique name, driver) of the volume of each claim. An unbound claim counts for the provisioner of its class."""
     volumes = snapshot.volumes
     for mount in shape.claims:
@@ -45,8 +52,8 @@ def _attached(shape: Shape, snapshot: Snapshot) -> Iterable[tuple[str, str]]:
             continue
         volume = volumes.volumes.get(claim.volume)
         if volume is None:
-            held = volumes.classes.get(claim.storage_class)
-            if held is not None and held.provisions:
-                yield f"{held.provisioner}/{claim.key}", held.provisioner
+            storage_class = volumes.classes.get(claim.storage_class)
+            if storage_class is not None and storage_class.can_provision:
+                yield f"{storage_class.provisioner}/{claim.key}", storage_class.provisioner
         elif volume.driver:
             yield f"{volume.driver}/{volume.handle}", volume.driver

@@ -26,11 +26,11 @@ class VolumeRestrictions(Filter):
         return snapshot.volumes.missing(shape)
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
-        claimed = nodes.every() if _claimed(shape, nodes.snapshot) else nodes.none()
-        return [Block(disk := _clashing(shape, nodes), REASON_DISK), Block(claimed & ~disk, REASON_CLAIM)]
+        claimed = nodes.every() if _is_exclusive_claim_in_use(shape, nodes.snapshot) else nodes.none()
+        return [Block(disk := _find_disk_conflicts(shape, nodes), REASON_DISK), Block(claimed & ~disk, REASON_CLAIM)]
 
 
-def _claimed(shape: Shape, snapshot: Snapshot) -> bool:
+def _is_exclusive_claim_in_use(shape: Shape, snapshot: Snapshot) -> bool:
     volumes = snapshot.volumes
     for mount in shape.claims:
         key = f"{shape.namespace}/{mount.name}"
@@ -40,11 +40,11 @@ def _claimed(shape: Shape, snapshot: Snapshot) -> bool:
     return False
 
 
-def _clashing(shape: Shape, nodes: Nodes) -> Mask:
+def _find_disk_conflicts(shape: Shape, nodes: Nodes) -> Mask:
     clashing = nodes.none()
     if not shape.disks:
         return clashing
     for index, column in enumerate(nodes.indexes()):
-        held = [disk for pod in nodes.snapshot.on_node[column].values() for disk in pod.shape.disks]
-        clashing[index] = any(mine.clashes(theirs) for mine in shape.disks for theirs in held)
+        node_disks = [disk for pod in nodes.snapshot.on_node[column].values() for disk in pod.shape.disks]
+        clashing[index] = any(requested.clashes(existing) for requested in shape.disks for existing in node_disks)
     return clashing

@@ -11,11 +11,11 @@ from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Mask, Snapshot
 
 REASON = "node(s) had no available volume zone"
-BETA = {
+DEPRECATED_LABELS = {
     "failure-domain.beta.kubernetes.io/zone": "topology.kubernetes.io/zone",
     "failure-domain.beta.kubernetes.io/region": "topology.kubernetes.io/region",
 }
-LABELS = (*BETA, *BETA.values())
+ZONE_LABELS = (*DEPRECATED_LABELS, *DEPRECATED_LABELS.values())
 SEPARATOR = "__"
 """Separates the zones in the label of a volume that is in several."""
 
@@ -28,15 +28,15 @@ class VolumeZone(Filter):
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
         zoned = nodes.none()
-        for key in LABELS:
+        for key in ZONE_LABELS:
             zoned |= nodes.cut(nodes.snapshot.label(key).ids) > 0
         allowed = nodes.every()
-        for key, values in _zones(shape, nodes.snapshot):
-            allowed &= _has(key, values, nodes)
+        for key, values in _read_volume_zones(shape, nodes.snapshot):
+            allowed &= _match_zone_label(key, values, nodes)
         return [Block(zoned & ~allowed, REASON, False)]
 
 
-def _zones(shape: Shape, snapshot: Snapshot) -> Sequence[tuple[str, list[str]]]:
+def _read_volume_zones(shape: Shape, snapshot: Snapshot) -> Sequence[tuple[str, list[str]]]:
     volumes = snapshot.volumes
     claims = (volumes.claims.get(f"{shape.namespace}/{mount.name}") for mount in shape.claims)
     bound = (volumes.volumes.get(claim.volume) for claim in claims if claim is not None)
@@ -44,17 +44,17 @@ def _zones(shape: Shape, snapshot: Snapshot) -> Sequence[tuple[str, list[str]]]:
         (key, [zone.strip() for zone in volume.labels[key].split(SEPARATOR)])
         for volume in bound
         if volume is not None
-        for key in LABELS
+        for key in ZONE_LABELS
         if key in volume.labels
     ]
 
 
-def _has(key: str, values: Sequence[str], nodes: Nodes) -> Mask:
+def _match_zone_label(key: str, values: Sequence[str], nodes: Nodes) -> Mask:
     """The nodes whose label has one of the values. If a node lacks the deprecated label, its replacement is
     compared."""
     labels = nodes.snapshot.label(key)
     ids = nodes.cut(labels.ids)
-    has: Mask = np.isin(ids, [labels.values[value] for value in values if value in labels.values])
-    if key not in BETA:
-        return has
-    return np.where(ids > 0, has, _has(BETA[key], values, nodes))
+    matching: Mask = np.isin(ids, [labels.values[value] for value in values if value in labels.values])
+    if key not in DEPRECATED_LABELS:
+        return matching
+    return np.where(ids > 0, matching, _match_zone_label(DEPRECATED_LABELS[key], values, nodes))

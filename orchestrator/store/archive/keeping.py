@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import msgspec
 
-LEAST_BYTES = 64 << 20
+MIN_BYTES = 64 << 20
 """The smallest permitted size. Each file begins with a copy of the state, and with a smaller limit these copies could
 use most of the space."""
-LEAST_SECONDS = 600.0
+MIN_SECONDS = 600.0
 """The shortest permitted retention time. The store itself keeps nearly as much history."""
 
 
-class Keeping(msgspec.Struct, frozen=True):
+class ArchiveRetention(msgspec.Struct, frozen=True):
     """Old changes are removed, a file at a time, after ``seconds`` or when all files together exceed ``bytes``."""
 
     seconds: float = 86_400.0

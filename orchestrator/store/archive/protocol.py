@@ -1,6 +1,6 @@
 """The messages of the recorder.
 
-It also answers the store's ``Get``, ``Range``, ``Versions`` and ``Until``, for every recorded revision.
+It also answers the store's ``Get``, ``Range``, ``GetKeyChanges`` and ``GetChangesUntil``, for every recorded revision.
 """
 
 from __future__ import annotations
@@ -16,19 +16,19 @@ UNUSABLE = "unusable"
 """The code of ``Refused`` if the files cannot be read. The message says why."""
 
 
-class Moment(msgspec.Struct, frozen=True, array_like=True):
+class HistoryPoint(msgspec.Struct, frozen=True, array_like=True):
     """The state at ``revision``, at the time ``at`` in Unix milliseconds."""
 
     revision: int
     at: int
 
 
-class FindMoment(Ask[Moment], wire_name="orchestrator.store.archive.protocol.FindMoment"):
+class FindHistoryPoint(Ask[HistoryPoint], wire_name="orchestrator.store.archive.protocol.FindMoment"):
     """Finds the last revision up to the time ``at`` (Unix milliseconds), or the time of ``revision`` if it is not 0."""
 
     revision: int = 0
     at: int = 0
 
 
-RecorderRequest = HistoryRead | FindMoment
+RecorderRequest = HistoryRead | FindHistoryPoint
 """The requests that the recorder of the history accepts."""

@@ -1,8 +1,8 @@
 """One file of the recorded history: the whole state at its first revision, and the changes since.
 
-The state is in chunks, the changes in blocks. For each key, the table ``changes`` names the blocks to look at. Keys are
-hashed there; if two have the same hash, one block more is read. A file without a row in the table ``about`` was not
-completed.
+The state is in chunks, the changes in blocks. For each key, the table ``iter_key_changes`` names the blocks to look at.
+Keys are hashed there; if two have the same hash, one block more is read. A file without a row in the table ``about``
+was not completed.
 """
 
 from __future__ import annotations
@@ -15,9 +15,9 @@ from itertools import groupby
 from pathlib import Path
 from zlib import crc32
 
-from orchestrator.store.archive.blocks import Blocks
+from orchestrator.store.archive.blocks import BlockCodec
 from orchestrator.store.errors import UnknownFormat
-from orchestrator.store.protocol import Committed, Value
+from orchestrator.store.protocol import CommittedChange, Value
 
 APPLICATION_ID = 0x506F4869
 """``PoHi``: SQLite stores this number in the file to identify the application."""
@@ -33,30 +33,30 @@ SYNCHRONOUS = "NORMAL"
 """A power cut may lose the last changes, which are then fetched from the store again, but cannot corrupt the file."""
 BLOCK_CHANGES = 256
 """New changes are added to the last block until it has this many. Reading a block takes about a millisecond."""
-LAST_TEXT = "\U0010ffff"
+MAX_CHARACTER = "\U0010ffff"
 """Sorts after every key."""
 
 
-class Segment:
-    """One file. It begins with the state at ``revision`` and time ``at``; ``through`` is its last revision."""
+class ArchiveSegment:
+    """One file. It begins with the state at ``revision`` and time ``timestamp``; ``through`` is its last revision."""
 
-    def __init__(self, path: Path, blocks: Blocks) -> None:
+    def __init__(self, path: Path, blocks: BlockCodec) -> None:
         self.path = path
         self._blocks = blocks
         self._connection: sqlite3.Connection | None = None
-        self.revision = self.at = self.through = 0
+        self.revision = self.timestamp = self.through = 0
         self.state_bytes = 0
         # The changes of the last block, while it may grow.
-        self._growing: list[Committed] = []
+        self._open_block: list[CommittedChange] = []
 
     @classmethod
-    def create(cls, path: Path, blocks: Blocks, revision: int, at: int) -> Segment:
+    def create(cls, path: Path, blocks: BlockCodec, revision: int, timestamp: int) -> ArchiveSegment:
         """Create a segment file. The caller then adds the state with ``add_state`` and calls ``complete``."""
         path.touch(mode=0o600)
-        made = cls(path, blocks)
-        made.revision = made.through = revision
-        made.at = at
-        run = made._database.execute
+        segment = cls(path, blocks)
+        segment.revision = segment.through = revision
+        segment.timestamp = timestamp
+        run = segment._open_database.execute
         run("PRAGMA journal_mode = WAL")
         run("BEGIN")
         run(f"PRAGMA application_id = {APPLICATION_ID}")
@@ -64,10 +64,10 @@ class Segment:
         for table in TABLES:
             run(table)
         run("COMMIT")
-        return made
+        return segment
 
     @property
-    def _database(self) -> sqlite3.Connection:
+    def _open_database(self) -> sqlite3.Connection:
         if self._connection is None:
             self._connection = sqlite3.connect(self.path, isolation_level=None, check_same_thread=False)
             self._connection.execute(f"PRAGMA synchronous = {SYNCHRONOUS}")
@@ -75,25 +75,25 @@ class Segment:
 
     def load(self) -> bool:
         """Reads the file's metadata. Returns False if it is incomplete. Raises ``UnknownFormat``, ``sqlite3.Error``."""
-        found = int(self._database.execute("PRAGMA user_version").fetchone()[0])
-        if found > FORMAT:
-            raise UnknownFormat(str(self.path), found, FORMAT)
-        row = self._database.execute("SELECT revision, at, through FROM about").fetchone() if found else None
+        file_format = int(self._open_database.execute("PRAGMA user_version").fetchone()[0])
+        if file_format > FORMAT:
+            raise UnknownFormat(str(self.path), file_format, FORMAT)
+        row = self._open_database.execute("SELECT revision, at, through FROM about").fetchone() if file_format else None
         if row is None:
             return False
-        self.revision, self.at, self.through = row
-        self.state_bytes = self._database.execute("SELECT coalesce(sum(length(data)), 0) FROM state").fetchone()[0]
+        self.revision, self.timestamp, self.through = row
+        self.state_bytes = self._open_database.execute("SELECT coalesce(sum(length(data)), 0) FROM state").fetchone()[0]
         return True
 
     @property
     def size(self) -> int:
         """The bytes on disk."""
-        return sum(file.stat().st_size for file in self._files())
+        return sum(file.stat().st_size for file in self._list_files())
 
     def finish(self) -> None:
         """Closes the segment for good, and merges SQLite's write-ahead log into its file."""
-        self._growing = []
-        self._database.execute("PRAGMA journal_mode = DELETE")
+        self._open_block = []
+        self._open_database.execute("PRAGMA journal_mode = DELETE")
         self.close()
 
     def close(self) -> None:
@@ -103,10 +103,10 @@ class Segment:
 
     def delete(self) -> None:
         self.close()
-        for file in self._files():
+        for file in self._list_files():
             file.unlink()
 
-    def _files(self) -> list[Path]:
+    def _list_files(self) -> list[Path]:
         return list(self.path.parent.glob(f"{self.path.name}*"))
 
     # Writing
@@ -114,162 +114,168 @@ class Segment:
     def add_state(self, values: Sequence[Value]) -> None:
         """Adds the next values of the initial state, in order of their keys."""
         first = values[0].key
-        changes = [Committed(value.mod_revision, 0, False, b"", value) for value in values]
-        data = self._blocks.pack(changes, _chunk_place(first))
-        self._database.execute("INSERT INTO state VALUES (?, ?)", (first, data))
+        changes = [CommittedChange(value.mod_revision, 0, False, b"", value) for value in values]
+        data = self._blocks.pack(changes, _chunk_associated_data(first))
+        self._open_database.execute("INSERT INTO state VALUES (?, ?)", (first, data))
         self.state_bytes += len(data)
 
     def complete(self) -> None:
-        self._database.execute("INSERT INTO about VALUES (?, ?, ?)", (self.revision, self.at, self.through))
+        self._open_database.execute("INSERT INTO about VALUES (?, ?, ?)", (self.revision, self.timestamp, self.through))
 
-    def append(self, changes: Sequence[Committed], through: int) -> None:
+    def append(self, changes: Sequence[CommittedChange], through: int) -> None:
         """Adds the changes up to the revision ``through``. A transaction must not be split between two calls."""
-        run = self._database.execute
+        run = self._open_database.execute
         run("BEGIN")
         try:
             if changes:
-                self._add(changes)
+                self._write_block(changes)
             run("UPDATE about SET through = ?", (through,))
             run("COMMIT")
         except BaseException:
-            self._growing = []
-            if self._database.in_transaction:
+            self._open_block = []
+            if self._open_database.in_transaction:
                 run("ROLLBACK")
             raise
         self.through = through
 
-    def _add(self, changes: Sequence[Committed]) -> None:
-        if len(self._growing) >= BLOCK_CHANGES:
-            self._growing = []
-        self._growing = [*self._growing, *changes]
-        first, at = self._growing[0].revision, self._growing[0].at
-        if at < self.at:  # the change was committed while the initial state was being read
-            self.at = at
-            self._database.execute("UPDATE about SET at = ?", (at,))
-        data = self._blocks.pack(self._growing, _block_place(first))
-        self._database.execute("INSERT OR REPLACE INTO blocks VALUES (?, ?, ?)", (first, at, data))
+    def _write_block(self, changes: Sequence[CommittedChange]) -> None:
+        if len(self._open_block) >= BLOCK_CHANGES:
+            self._open_block = []
+        self._open_block = [*self._open_block, *changes]
+        first, timestamp = self._open_block[0].revision, self._open_block[0].at
+        if timestamp < self.timestamp:  # the change was committed while the initial state was being read
+            self.timestamp = timestamp
+            self._open_database.execute("UPDATE about SET at = ?", (timestamp,))
+        data = self._blocks.pack(self._open_block, _block_associated_data(first))
+        self._open_database.execute("INSERT OR REPLACE INTO blocks VALUES (?, ?, ?)", (first, timestamp, data))
         keys = {change.value.key for change in changes}
-        self._database.executemany("INSERT OR IGNORE INTO keys VALUES (?)", [(key,) for key in keys])
-        self._database.executemany("INSERT OR IGNORE INTO changes VALUES (?, ?)", [(_hash(key), first) for key in keys])
+        self._open_database.executemany("INSERT OR IGNORE INTO keys VALUES (?)", [(key,) for key in keys])
+        self._open_database.executemany(
+            "INSERT OR IGNORE INTO changes VALUES (?, ?)", [(_hash_key(key), first) for key in keys]
+        )
 
-    def cut(self, through: int) -> None:
+    def truncate_after(self, through: int) -> None:
         """Hides everything after the revision ``through``."""
-        self._database.execute("UPDATE about SET through = ?", (through,))
+        self._open_database.execute("UPDATE about SET through = ?", (through,))
         self.through = through
 
     # Reading
 
-    def values(self, keys: Sequence[str], revision: int) -> dict[str, Value]:
+    def values_at(self, keys: Sequence[str], revision: int) -> dict[str, Value]:
         """The values of ``keys`` at ``revision``. Missing keys are left out."""
-        found: dict[str, Value] = {}
+        values: dict[str, Value] = {}
         unchanged: list[str] = []
         bounds = dict.fromkeys(keys, revision)
         while bounds:
-            wanted: defaultdict[int, list[str]] = defaultdict(list)
+            keys_by_block: defaultdict[int, list[str]] = defaultdict(list)
             for key, bound in bounds.items():
-                wanted[self._block_of(key, bound)].append(key)
-            unchanged += wanted.pop(0, [])
+                keys_by_block[self._find_block_for_key(key, bound)].append(key)
+            unchanged += keys_by_block.pop(0, [])
             bounds = {}
-            for first, here in wanted.items():
-                changes = self._block(first)
+            for first, block_keys in keys_by_block.items():
+                changes = self._read_block(first)
                 last = {change.value.key: change for change in changes if change.revision <= revision}
-                for key in here:
+                for key in block_keys:
                     change = last.get(key)
                     if change is None:
                         bounds[key] = first - 1
                     elif not change.deleted:
-                        found[key] = change.value
-        return found | self._standing(unchanged)
+                        values[key] = change.value
+        return values | self._read_initial_values(unchanged)
 
-    def keys(self, prefix: str, after: str, before: str) -> Iterator[str]:
+    def iter_keys(self, prefix: str, after: str, before: str) -> Iterator[str]:
         """The keys between ``after`` and ``before`` (both exclusive) that existed at some revision, in order."""
-        low, high = max(prefix, after), min(before or LAST_TEXT, prefix + LAST_TEXT)
-        changed = self._database.execute("SELECT key FROM keys WHERE key >= ? AND key < ? ORDER BY key", (low, high))
-        both = merge((row[0] for row in changed), self._standing_keys(low, high))
-        return (key for key, _ in groupby(both) if key != after)
+        low, high = max(prefix, after), min(before or MAX_CHARACTER, prefix + MAX_CHARACTER)
+        changed = self._open_database.execute(
+            "SELECT key FROM keys WHERE key >= ? AND key < ? ORDER BY key", (low, high)
+        )
+        all_keys = merge((row[0] for row in changed), self._iter_initial_keys(low, high))
+        return (key for key, _ in groupby(all_keys) if key != after)
 
-    def changes(self, key: str, before: int) -> Iterator[Committed]:
+    def iter_key_changes(self, key: str, before: int) -> Iterator[CommittedChange]:
         """The changes of ``key`` before the revision ``before``, the newest first."""
-        first = self._block_of(key, before - 1)
+        first = self._find_block_for_key(key, before - 1)
         while first:
-            here = [change for change in self._block(first) if change.value.key == key and change.revision < before]
-            yield from reversed(here)
-            first = self._block_of(key, first - 1)
+            block_changes = [
+                change for change in self._read_block(first) if change.value.key == key and change.revision < before
+            ]
+            yield from reversed(block_changes)
+            first = self._find_block_for_key(key, first - 1)
 
-    def until(self, revision: int) -> list[Committed]:
+    def list_changes_until(self, revision: int) -> list[CommittedChange]:
         """The changes up to ``revision``, newest first, from only the block that contains that revision."""
-        found = [change for change in self._around("first", revision) if change.revision <= revision]
-        return sorted(found, key=lambda change: -change.revision)
+        changes = [change for change in self._read_block_before("first", revision) if change.revision <= revision]
+        return sorted(changes, key=lambda change: -change.revision)
 
-    def first_value(self, key: str) -> Value | None:
+    def initial_value(self, key: str) -> Value | None:
         """The value of ``key`` in the state with which the segment begins."""
-        return self._standing([key]).get(key)
+        return self._read_initial_values([key]).get(key)
 
-    def moment(self, *, revision: int = 0, at: int = 0) -> tuple[int, int]:
-        """Revision and time of the last change up to ``revision``, or up to the time ``at``."""
-        column, limit = ("first", revision) if revision else ("at", at)
-        found = self.revision, self.at
-        for change in self._around(column, limit):
-            if change.revision <= (revision or self.through) and (revision or change.at <= at):
-                found = max(found, (change.revision, change.at))
-        return found
+    def find_last_change(self, *, revision: int = 0, timestamp: int = 0) -> tuple[int, int]:
+        """Revision and time of the last change up to ``revision``, or up to the time ``timestamp``."""
+        column, limit = ("first", revision) if revision else ("at", timestamp)
+        latest = self.revision, self.timestamp
+        for change in self._read_block_before(column, limit):
+            if change.revision <= (revision or self.through) and (revision or change.at <= timestamp):
+                latest = max(latest, (change.revision, change.at))
+        return latest
 
-    def _around(self, column: str, limit: int) -> list[Committed]:
+    def _read_block_before(self, column: str, limit: int) -> list[CommittedChange]:
         """The last block whose first revision or time is not after ``limit``."""
-        row = self._database.execute(
+        row = self._open_database.execute(
             f"SELECT first FROM blocks WHERE {column} <= ? AND first <= ? ORDER BY first DESC LIMIT 1",
             (limit, self.through),
         ).fetchone()
-        return self._block(row[0]) if row else []
+        return self._read_block(row[0]) if row else []
 
-    def _block_of(self, key: str, revision: int) -> int:
+    def _find_block_for_key(self, key: str, revision: int) -> int:
         """The last block up to ``revision`` that may have changes of ``key``; 0: none."""
-        row = self._database.execute(
-            "SELECT max(block) FROM changes WHERE key = ? AND block <= ?", (_hash(key), min(revision, self.through))
+        row = self._open_database.execute(
+            "SELECT max(block) FROM changes WHERE key = ? AND block <= ?", (_hash_key(key), min(revision, self.through))
         ).fetchone()
         return row[0] or 0
 
-    def _block(self, first: int) -> list[Committed]:
-        data = self._database.execute("SELECT data FROM blocks WHERE first = ?", (first,)).fetchone()[0]
-        changes = self._blocks.unpack(data, _block_place(first), f"{self.path}, revision {first}")
+    def _read_block(self, first: int) -> list[CommittedChange]:
+        data = self._open_database.execute("SELECT data FROM blocks WHERE first = ?", (first,)).fetchone()[0]
+        changes = self._blocks.unpack(data, _block_associated_data(first), f"{self.path}, revision {first}")
         return [change for change in changes if change.revision <= self.through]
 
-    def _standing(self, keys: Sequence[str]) -> dict[str, Value]:
+    def _read_initial_values(self, keys: Sequence[str]) -> dict[str, Value]:
         """The values of ``keys`` in the state with which the segment begins."""
-        wanted: defaultdict[str, set[str]] = defaultdict(set)
+        keys_by_chunk: defaultdict[str, set[str]] = defaultdict(set)
         for key in keys:
-            row = self._database.execute(
+            row = self._open_database.execute(
                 "SELECT first FROM state WHERE first <= ? ORDER BY first DESC LIMIT 1", (key,)
             ).fetchone()
             if row:
-                wanted[row[0]].add(key)
+                keys_by_chunk[row[0]].add(key)
         return {
             change.value.key: change.value
-            for first, here in wanted.items()
-            for change in self._chunk(first)
-            if change.value.key in here
+            for first, chunk_keys in keys_by_chunk.items()
+            for change in self._read_state_chunk(first)
+            if change.value.key in chunk_keys
         }
 
-    def _standing_keys(self, low: str, high: str) -> Iterator[str]:
-        begin = self._database.execute("SELECT max(first) FROM state WHERE first <= ?", (low,)).fetchone()[0] or ""
-        firsts = self._database.execute(
+    def _iter_initial_keys(self, low: str, high: str) -> Iterator[str]:
+        begin = self._open_database.execute("SELECT max(first) FROM state WHERE first <= ?", (low,)).fetchone()[0] or ""
+        firsts = self._open_database.execute(
             "SELECT first FROM state WHERE first >= ? AND first < ? ORDER BY first", (begin, high)
         )
         for (first,) in firsts:
-            yield from (change.value.key for change in self._chunk(first) if low <= change.value.key < high)
+            yield from (change.value.key for change in self._read_state_chunk(first) if low <= change.value.key < high)
 
-    def _chunk(self, first: str) -> list[Committed]:
-        data = self._database.execute("SELECT data FROM state WHERE first = ?", (first,)).fetchone()[0]
-        return self._blocks.unpack(data, _chunk_place(first), f"{self.path}, key {first}")
+    def _read_state_chunk(self, first: str) -> list[CommittedChange]:
+        data = self._open_database.execute("SELECT data FROM state WHERE first = ?", (first,)).fetchone()[0]
+        return self._blocks.unpack(data, _chunk_associated_data(first), f"{self.path}, key {first}")
 
 
-def _hash(key: str) -> int:
+def _hash_key(key: str) -> int:
     return crc32(key.encode())
 
 
-def _chunk_place(first: str) -> bytes:
+def _chunk_associated_data(first: str) -> bytes:
     return b"state " + first.encode()
 
 
-def _block_place(first: int) -> bytes:
+def _block_associated_data(first: int) -> bytes:
     return b"block %d" % first

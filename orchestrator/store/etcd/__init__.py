@@ -7,7 +7,7 @@ order:
 
 - ``store``: the actor
 - ``mirror``: the state machine that follows etcd
-- ``writing``, ``batches``, ``transactions``: from changes to etcd's transactions
-- ``stored``: the encoding of keys and values in etcd
+- ``txn_building``, ``batches``, ``transactions``: from changes to etcd's transactions
+- ``encoding``: the encoding of keys and values in etcd
 - ``client``, ``connections``: the client of etcd's JSON gateway
 """

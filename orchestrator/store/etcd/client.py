@@ -1,4 +1,4 @@
-"""A client of etcd's JSON gateway. A call has one answer, a watch a stream of answers."""
+"""A client of etcd's JSON gateway. A call has one response, a watch a stream of responses."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from typing import Any
 import aiohttp
 import orjson
 
-from orchestrator.store.etcd.connections import CONNECT_SECONDS, Connections, NotSent
+from orchestrator.store.etcd.connections import CONNECT_SECONDS, ConnectionPool, NotSent
 
 CALL_SECONDS = 10.0
-UNDECIDED = frozenset((1, 4, 14))
+INDETERMINATE_CODES = frozenset((1, 4, 14))
 """The gRPC codes Canceled, DeadlineExceeded and Unavailable, as after a change of the leader.
 
 The call's outcome is unknown.
@@ -37,7 +37,7 @@ class EtcdUnavailable(Exception):
     """No endpoint could be reached. Nothing was done."""
 
 
-class EtcdUnknown(Exception):
+class EtcdOutcomeUnknown(Exception):
     """The connection or the leader was lost during the call: it may or may not have been done."""
 
 
@@ -53,13 +53,15 @@ class EtcdClient:
     """Uses the first of ``endpoints`` that answers, and switches to the next only when that one fails."""
 
     def __init__(self, endpoints: list[str]) -> None:
-        self._endpoints = [Connections(one if "://" in one else f"http://{one}") for one in endpoints]
+        self._endpoints = [
+            ConnectionPool(endpoint if "://" in endpoint else f"http://{endpoint}") for endpoint in endpoints
+        ]
         self._session: aiohttp.ClientSession | None = None
         self._watching: aiohttp.ClientResponse | None = None
 
     @property
     def endpoints(self) -> str:
-        return ", ".join(one.url for one in self._endpoints)
+        return ", ".join(pool.url for pool in self._endpoints)
 
     async def open(self) -> None:
         self._session = aiohttp.ClientSession(auto_decompress=False)
@@ -71,22 +73,26 @@ class EtcdClient:
             await self._session.close()
 
     async def call(self, path: str, body: Json, *, safe: bool = False) -> Json:
-        """``safe``: repeating the call is harmless. Raises ``EtcdRefused``, ``EtcdUnavailable``, ``EtcdUnknown``."""
+        """Sends one request to etcd and returns its response.
+
+        ``safe`` means that repeating the call is harmless. Raises ``EtcdRefused``, ``EtcdUnavailable`` or
+        ``EtcdOutcomeUnknown``.
+        """
         data = orjson.dumps(body)
         for _ in range(2 * len(self._endpoints)):
             endpoint = self._endpoints[0]
             try:
-                return _taken(await endpoint.post(f"/v3/{path}", data, CALL_SECONDS))
+                return _parse_response(await endpoint.post(f"/v3/{path}", data, CALL_SECONDS))
             except NotSent:
-                self._leave(endpoint)
-            except (OSError, EtcdUnknown) as error:
-                self._leave(endpoint)
+                self._switch_endpoint(endpoint)
+            except (OSError, EtcdOutcomeUnknown) as error:
+                self._switch_endpoint(endpoint)
                 if not safe:
-                    raise EtcdUnknown(f"{path} at {endpoint.url}: {error!r}") from error
+                    raise EtcdOutcomeUnknown(f"{path} at {endpoint.url}: {error!r}") from error
         raise EtcdUnavailable(f"none of {self.endpoints} answers")
 
     async def watch(self, start_revision: int) -> AsyncIterator[Json]:
-        """The answers to a watch of all keys. Ends by raising ``EtcdCompacted`` or ``EtcdUnavailable``."""
+        """The responses to a watch of all keys. Ends by raising ``EtcdCompacted`` or ``EtcdUnavailable``."""
         assert self._session is not None, "the client is open"
         body = {"create_request": {"key": "AA==", "range_end": "AA==", "start_revision": start_revision}}
         timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_SECONDS)
@@ -94,20 +100,20 @@ class EtcdClient:
         url = f"{endpoint.url}/v3/watch"
         try:
             async with asyncio.timeout(CALL_SECONDS):
-                answer = await self._session.post(url, data=orjson.dumps(body), timeout=timeout)
-            async with answer:
-                self._watching = answer
+                response = await self._session.post(url, data=orjson.dumps(body), timeout=timeout)
+            async with response:
+                self._watching = response
                 rest = b""
-                async for piece in answer.content.iter_any():
-                    *lines, rest = (rest + piece).split(b"\n")
+                async for chunk in response.content.iter_any():
+                    *lines, rest = (rest + chunk).split(b"\n")
                     for line in lines:
-                        yield _watched(line)
-        except (aiohttp.ClientError, TimeoutError, EtcdUnknown) as error:
-            self._leave(endpoint)
+                        yield _parse_watch_line(line)
+        except (aiohttp.ClientError, TimeoutError, EtcdOutcomeUnknown) as error:
+            self._switch_endpoint(endpoint)
             raise EtcdUnavailable(f"watching {url}: {error!r}") from error
         raise EtcdUnavailable(f"{url} ended the watch")
 
-    def _leave(self, failed: Connections) -> None:
+    def _switch_endpoint(self, failed: ConnectionPool) -> None:
         """Go on with the next endpoint, unless another call has done so already.
 
         The watch is ended too: a member that hangs or is cut off from the others would keep it open without events.
@@ -118,24 +124,24 @@ class EtcdClient:
                 self._watching.close()
 
 
-def _taken(body: bytes) -> Json:
+def _parse_response(body: bytes) -> Json:
     try:
-        found: Json = orjson.loads(body)
+        response: Json = orjson.loads(body)
     except orjson.JSONDecodeError as error:
         raise EtcdRefused(f"expected JSON, found {body[:80]!r}") from error
-    if "error" not in found and not ("code" in found and "message" in found):
-        return found
-    # "error" is an object in streams. In other answers it is text, and missing since etcd 3.6.
-    refusal = found["error"] if isinstance(found.get("error"), dict) else found
-    message = str(refusal.get("message") or found.get("error"))
-    if refusal.get("code", refusal.get("grpc_code")) in UNDECIDED:
-        raise EtcdUnknown(message)
+    if "error" not in response and not ("code" in response and "message" in response):
+        return response
+    # "error" is an object in streams. In other responses it is text, and missing since etcd 3.6.
+    error_body = response["error"] if isinstance(response.get("error"), dict) else response
+    message = str(error_body.get("message") or response.get("error"))
+    if error_body.get("code", error_body.get("grpc_code")) in INDETERMINATE_CODES:
+        raise EtcdOutcomeUnknown(message)
     raise EtcdRefused(message)
 
 
-def _watched(line: bytes) -> Json:
-    found = _taken(line)
-    result: Json = found["result"]
+def _parse_watch_line(line: bytes) -> Json:
+    response = _parse_response(line)
+    result: Json = response["result"]
     if result.get("canceled"):
         if "compact_revision" in result:
             raise EtcdCompacted(int(result["compact_revision"]))
@@ -143,6 +149,6 @@ def _watched(line: bytes) -> Json:
     return result
 
 
-async def backoff(attempt: int) -> None:
+async def sleep_with_backoff(attempt: int) -> None:
     """Waits before the next attempt."""
     await asyncio.sleep(min(1.0, 0.05 * 2**attempt))

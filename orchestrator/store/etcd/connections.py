@@ -16,14 +16,14 @@ MAX_CONNECTIONS = 64
 """The most concurrent requests to one endpoint. Others wait."""
 IDLE_SECONDS = 15.0
 """The longest idle time after which a connection is still reused. A firewall may have dropped an older one."""
-REQUEST = b"POST %s%s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s"
+REQUEST_TEMPLATE = b"POST %s%s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s"
 
 
 class NotSent(Exception):
     """No connection could be made, so the server has not seen the request."""
 
 
-class Connections:
+class ConnectionPool:
     """The connections to the server at ``url``."""
 
     def __init__(self, url: str) -> None:
@@ -31,16 +31,18 @@ class Connections:
         self._address = urlsplit(url)
         self._root, self._host = self._address.path.encode(), self._address.netloc.encode()
         self._slots = asyncio.Semaphore(MAX_CONNECTIONS)
-        self._idle: list[tuple[Connection, float]] = []
+        self._idle: list[tuple[HttpClientConnection, float]] = []
         self._closed = False
 
     async def post(self, path: str, body: bytes, seconds: float) -> bytes:
         """The body of the response, whatever its status. Raises ``NotSent``, or ``OSError`` if no response came."""
         now = asyncio.get_running_loop().time
         async with asyncio.timeout(seconds), self._slots:
-            connection = self._reused(now()) or await self._connect()
+            connection = self._take_idle_connection(now()) or await self._open_connection()
             try:
-                response = await connection.send(REQUEST % (self._root, path.encode(), self._host, len(body), body))
+                response = await connection.send(
+                    REQUEST_TEMPLATE % (self._root, path.encode(), self._host, len(body), body)
+                )
             except BaseException:
                 connection.close()  # A late response would be taken for that of the next request.
                 raise
@@ -56,7 +58,7 @@ class Connections:
         while self._idle:
             self._idle.pop()[0].close()
 
-    def _reused(self, now: float) -> Connection | None:
+    def _take_idle_connection(self, now: float) -> HttpClientConnection | None:
         while self._idle:
             connection, since = self._idle.pop()
             if connection.is_open and now - since < IDLE_SECONDS:
@@ -64,17 +66,17 @@ class Connections:
             connection.close()
         return None
 
-    async def _connect(self) -> Connection:
+    async def _open_connection(self) -> HttpClientConnection:
         loop, secure = asyncio.get_running_loop(), self._address.scheme == "https"
         try:
             host, port = self._address.hostname or "", self._address.port or (443 if secure else 80)
             async with asyncio.timeout(CONNECT_SECONDS):
-                return (await loop.create_connection(Connection, host, port, ssl=secure or None))[1]
+                return (await loop.create_connection(HttpClientConnection, host, port, ssl=secure or None))[1]
         except (OSError, ValueError) as error:
             raise NotSent(f"cannot connect to {self.url}: {error!r}") from error
 
 
-class Connection(asyncio.Protocol):
+class HttpClientConnection(asyncio.Protocol):
     """Carries one request at a time."""
 
     def __init__(self) -> None:
@@ -93,11 +95,11 @@ class Connection(asyncio.Protocol):
         self._transport.write(request)
         return self._response
 
-    def close(self, why: str = "the connection was closed") -> None:
+    def close(self, reason: str = "the connection was closed") -> None:
         if self.is_open:
             self._transport.abort()
         if self._response is not None and not self._response.done():
-            self._response.set_exception(ConnectionError(why))
+            self._response.set_exception(ConnectionError(reason))
 
     # Called by asyncio
 

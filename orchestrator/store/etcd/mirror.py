@@ -7,42 +7,43 @@ import heapq
 import itertools
 from typing import Any
 
-from orchestrator.store.etcd.stored import content_of, decode, key_of, revision_of
-from orchestrator.store.history import History, Record
-from orchestrator.store.machine import Machine
+from orchestrator.store.etcd.stored import decode_value, read_kv_bytes, read_kv_key, to_store_revision
+from orchestrator.store.history import ChangeRecord, History
+from orchestrator.store.machine import StateMachine
 from orchestrator.store.protocol import Change, Value
 
 
-class Mirror:
-    """Invariant: ``machine`` is etcd's state under ``prefix`` at ``machine.revision``.
+class EtcdMirror:
+    """A local copy of etcd's state.
 
-    The revision also counts changes to keys outside ``prefix``.
+    Invariant: ``machine`` is etcd's state under ``prefix`` at ``machine.revision``. The revision also counts changes to
+    keys outside ``prefix``.
     """
 
     def __init__(self, prefix: str) -> None:
-        self.machine = Machine()
+        self.machine = StateMachine()
         self._prefix = prefix
         self._waiting: list[tuple[int, int, asyncio.Future[None]]] = []
         self._numbers = itertools.count()
 
-    def begin(self, revision: int, values: list[Value]) -> None:
+    def reset(self, revision: int, values: list[Value]) -> None:
         """Resets the mirror to ``values`` at ``revision``, with no earlier history."""
-        self.machine = Machine()
+        self.machine = StateMachine()
         self.machine.history = History(self.machine.live, revision)
         self.machine.restore(values)
         self.machine.revision = revision
-        self._reached()
+        self._wake_waiters()
 
-    def apply(self, answer: dict[str, Any], at: int) -> list[Record]:
-        """Applies one answer of the watch and returns the changes. All events of a revision are in one answer."""
+    def apply(self, response: dict[str, Any], timestamp: int) -> list[ChangeRecord]:
+        """Applies one response of the watch and returns the changes. All events of a revision are in one response."""
         before = self.machine.revision
-        for event in answer.get("events", []):
-            self._event(event, at)
-        records = self.machine.history.after(before)
-        self._reached()
+        for event in response.get("events", []):
+            self._apply_event(event, timestamp)
+        records = self.machine.history.records_after(before)
+        self._wake_waiters()
         return records
 
-    def reached(self, revision: int) -> asyncio.Future[None]:
+    def wait_for_revision(self, revision: int) -> asyncio.Future[None]:
         """Completes when the mirror has reached ``revision``."""
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         if self.machine.revision >= revision:
@@ -51,9 +52,9 @@ class Mirror:
             heapq.heappush(self._waiting, (revision, next(self._numbers), future))
         return future
 
-    def _event(self, event: dict[str, Any], at: int) -> None:
+    def _apply_event(self, event: dict[str, Any], timestamp: int) -> None:
         kv = event["kv"]
-        revision, key = revision_of(kv["mod_revision"]), key_of(kv)
+        revision, key = to_store_revision(kv["mod_revision"]), read_kv_key(kv)
         if revision < self.machine.revision:
             return
         self.machine.revision = revision
@@ -62,13 +63,13 @@ class Mirror:
         key = key[len(self._prefix) :]
         if event.get("type") == "DELETE":
             if key in self.machine.live:
-                self.machine.replay(revision, at, Change(key, None))
+                self.machine.replay(revision, timestamp, Change(key, None))
             return
-        found = decode(content_of(kv))
-        change = Change(key, found.parts, None, found.fields, int(kv.get("lease", 0)), found.cause)
-        self.machine.replay(revision, at, change)
+        stored = decode_value(read_kv_bytes(kv))
+        change = Change(key, stored.parts, None, stored.fields, int(kv.get("lease", 0)), stored.cause)
+        self.machine.replay(revision, timestamp, change)
 
-    def _reached(self) -> None:
+    def _wake_waiters(self) -> None:
         while self._waiting and self._waiting[0][0] <= self.machine.revision:
             _, _, future = heapq.heappop(self._waiting)
             if not future.done():

@@ -12,61 +12,61 @@ from orchestrator.store.protocol import Parts, Value
 FIRST_REVISION = 1
 """An empty etcd has revision 1, an empty store 0. So etcd's revisions are the store's plus this offset."""
 DEFAULT_PREFIX = "podium/"
-REQUESTS = "podium-requests/"
+REQUESTS_PREFIX = "podium-requests/"
 """The prefix of stored replies to proposals that may be retried. Each expires with a lease of a minute."""
 
 
-class Stored(msgspec.Struct, frozen=True, array_like=True):
+class StoredValue(msgspec.Struct, frozen=True, array_like=True):
     parts: Parts
     fields: dict[str, str] = {}
     cause: bytes = b""
 
 
 _encode = msgspec.msgpack.Encoder().encode
-_decoder = msgspec.msgpack.Decoder(Stored)
+_decoder = msgspec.msgpack.Decoder(StoredValue)
 
 
-def encode(parts: Parts, fields: dict[str, str], cause: bytes) -> str:
-    return b64encode(_encode(Stored(parts, fields, cause))).decode()
+def encode_value(parts: Parts, fields: dict[str, str], cause: bytes) -> str:
+    return b64encode(_encode(StoredValue(parts, fields, cause))).decode()
 
 
-def decode(data: bytes) -> Stored:
+def decode_value(data: bytes) -> StoredValue:
     """Decodes a value from etcd. A value that another program wrote becomes a single part."""
     try:
         return _decoder.decode(data)
     except (msgspec.MsgspecError, UnicodeDecodeError):
-        return Stored((data,))
+        return StoredValue((data,))
 
 
-def b64(key: str) -> str:
+def encode_key(key: str) -> str:
     return b64encode(key.encode()).decode()
 
 
-def key_of(kv: dict[str, Any]) -> str:
+def read_kv_key(kv: dict[str, Any]) -> str:
     """The key in etcd as text. A key that is not UTF-8 does not belong to Podium."""
     return b64decode(kv["key"]).decode(errors="replace")
 
 
-def content_of(kv: dict[str, Any]) -> bytes:
+def read_kv_bytes(kv: dict[str, Any]) -> bytes:
     return b64decode(kv.get("value", ""))
 
 
-def value_of(kv: dict[str, Any], prefix: str) -> Value:
-    found = decode(content_of(kv))
+def to_store_value(kv: dict[str, Any], prefix: str) -> Value:
+    stored = decode_value(read_kv_bytes(kv))
     return Value(
-        key_of(kv)[len(prefix) :],
-        found.parts,
-        revision_of(kv["mod_revision"]),
-        revision_of(kv["create_revision"]),
+        read_kv_key(kv)[len(prefix) :],
+        stored.parts,
+        to_store_revision(kv["mod_revision"]),
+        to_store_revision(kv["create_revision"]),
         int(kv["version"]),
-        found.fields,
+        stored.fields,
         int(kv.get("lease", 0)),
     )
 
 
-def revision_of(text: str | int) -> int:
+def to_store_revision(text: str | int) -> int:
     return int(text) - FIRST_REVISION
 
 
-def end_of(prefix: str) -> str:
+def prefix_range_end(prefix: str) -> str:
     return prefix[:-1] + chr(ord(prefix[-1]) + 1)

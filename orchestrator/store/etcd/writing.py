@@ -1,8 +1,8 @@
-"""Converts changes to etcd's transactions, and the answers back. Pure.
+"""Converts changes to etcd's transactions, and the responses back. Pure.
 
 Each change is one transaction. Its condition is a compare, and the key is read in case the condition fails. A change
 that keeps parts or fields of the previous value is completed from the known value, on condition that this is still the
-current one. If it is not, etcd's answer contains the current one, and the transaction is built again.
+current one. If it is not, etcd's response contains the current one, and the transaction is built again.
 """
 
 from __future__ import annotations
@@ -11,124 +11,146 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.store.etcd.stored import FIRST_REVISION, REQUESTS, b64, encode, value_of
-from orchestrator.store.protocol import AFTER, Change, Compare, Outcome, Relation, Result, Target, Value
+from orchestrator.store.etcd.stored import FIRST_REVISION, REQUESTS_PREFIX, encode_key, encode_value, to_store_value
+from orchestrator.store.protocol import (
+    AFTER,
+    Change,
+    ChangeOutcome,
+    ChangeResult,
+    Compare,
+    CompareRelation,
+    CompareTarget,
+    Value,
+)
 
 Json = dict[str, Any]
-NAMES = {Target.MOD_REVISION: "MOD", Target.CREATE_REVISION: "CREATE", Target.VERSION: "VERSION", Target.LEASE: "LEASE"}
-OPERANDS = {
-    Target.MOD_REVISION: "mod_revision",
-    Target.CREATE_REVISION: "create_revision",
-    Target.VERSION: "version",
-    Target.LEASE: "lease",
+TARGET_NAMES = {
+    CompareTarget.MOD_REVISION: "MOD",
+    CompareTarget.CREATE_REVISION: "CREATE",
+    CompareTarget.VERSION: "VERSION",
+    CompareTarget.LEASE: "LEASE",
+}
+OPERAND_FIELDS = {
+    CompareTarget.MOD_REVISION: "mod_revision",
+    CompareTarget.CREATE_REVISION: "create_revision",
+    CompareTarget.VERSION: "version",
+    CompareTarget.LEASE: "lease",
 }
 
 
-class Prepared(msgspec.Struct, frozen=True):
+class PreparedChange(msgspec.Struct, frozen=True):
     """One change as a request to etcd. ``refused`` is the result if the current value makes the change impossible."""
 
     compares: list[Json]
     operation: Json | None
-    refused: Result | None = None
+    refused: ChangeResult | None = None
 
 
-def prepare(change: Change, standing: Value | None, prefix: str) -> Prepared:
-    """Builds the request for ``change``. ``standing`` is the key's value in the mirror.
+def prepare_change(change: Change, current: Value | None, prefix: str) -> PreparedChange:
+    """Builds the request for ``change``. ``current`` is the key's value in the mirror.
 
     If the change keeps parts or fields of that value, the request also checks that the value is still current.
     """
-    key = b64(prefix + change.key)
+    key = encode_key(prefix + change.key)
     if change.expect == AFTER:
-        return Prepared([], None, Result(Outcome.CONFLICT, standing.mod_revision if standing is not None else 0))
-    compares = [] if change.expect is None else [stands_at(key, change.expect)]
+        return PreparedChange(
+            [], None, ChangeResult(ChangeOutcome.CONFLICT, current.mod_revision if current is not None else 0)
+        )
+    compares = [] if change.expect is None else [mod_revision_compare(key, change.expect)]
     if change.parts is None:
         operation = {"request_delete_range": {"key": key, "prev_kv": True}}
-        return Prepared([*compares, {"key": key, "target": "VERSION", "result": "GREATER", "version": "0"}], operation)
+        return PreparedChange(
+            [*compares, {"key": key, "target": "VERSION", "result": "GREATER", "version": "0"}], operation
+        )
     parts, fields = change.parts, change.fields
     if None in parts or fields is None:
-        compares.append(stands_at(key, standing.mod_revision if standing is not None else 0))
-        if None in parts and (standing is None or len(standing.parts) < len(parts)):
-            revision = standing.mod_revision if standing is not None else 0
-            return Prepared(compares, None, Result(Outcome.MISSING, revision))
-    before = standing.parts if standing is not None else ()
-    whole = tuple([before[i] if part is None else part for i, part in enumerate(parts)])
+        compares.append(mod_revision_compare(key, current.mod_revision if current is not None else 0))
+        if None in parts and (current is None or len(current.parts) < len(parts)):
+            revision = current.mod_revision if current is not None else 0
+            return PreparedChange(compares, None, ChangeResult(ChangeOutcome.MISSING, revision))
+    before = current.parts if current is not None else ()
+    merged_parts = tuple([before[i] if part is None else part for i, part in enumerate(parts)])
     if fields is None:
-        fields = standing.fields if standing is not None else {}
-    put: Json = {"key": key, "value": encode(whole, fields, change.cause)}
+        fields = current.fields if current is not None else {}
+    put: Json = {"key": key, "value": encode_value(merged_parts, fields, change.cause)}
     if change.lease:
         put["lease"] = str(change.lease)
-    return Prepared(compares, {"request_put": put})
+    return PreparedChange(compares, {"request_put": put})
 
 
-def stands_at(key: str, revision: int) -> Json:
+def mod_revision_compare(key: str, revision: int) -> Json:
     """An etcd compare that holds if ``key`` (in base64) has this mod revision in the store's numbering (0: missing)."""
-    wanted = revision + FIRST_REVISION if revision else 0
-    return {"key": key, "target": "MOD", "result": "EQUAL", "mod_revision": str(wanted)}
+    etcd_revision = revision + FIRST_REVISION if revision else 0
+    return {"key": key, "target": "MOD", "result": "EQUAL", "mod_revision": str(etcd_revision)}
 
 
-def native(compare: Compare, prefix: str) -> Json:
+def to_etcd_compare(compare: Compare, prefix: str) -> Json:
     """A compare that etcd itself can evaluate: of any target except the value and the store's revision."""
     assert isinstance(compare.operand, int), "the operand was checked"
     operand, relation = compare.operand, compare.relation
-    if compare.target in (Target.MOD_REVISION, Target.CREATE_REVISION) and operand > 0:
+    if compare.target in (CompareTarget.MOD_REVISION, CompareTarget.CREATE_REVISION) and operand > 0:
         operand += FIRST_REVISION
-    elif compare.target in (Target.MOD_REVISION, Target.CREATE_REVISION) and operand == 0 and relation is Relation.LESS:
+    elif (
+        compare.target in (CompareTarget.MOD_REVISION, CompareTarget.CREATE_REVISION)
+        and operand == 0
+        and relation is CompareRelation.LESS
+    ):
         operand = -1  # A missing key counts as 0, and no revision is less than that.
     return {
-        "key": b64(prefix + compare.key),
-        "target": NAMES[compare.target],
+        "key": encode_key(prefix + compare.key),
+        "target": TARGET_NAMES[compare.target],
         "result": relation.name,
-        OPERANDS[compare.target]: str(operand),
+        OPERAND_FIELDS[compare.target]: str(operand),
     }
 
 
-def explained(change: Change, found: Value | None) -> Result | None:
-    """Why ``change`` is refused, given the key's current value ``found``.
+def explain_rejection(change: Change, current: Value | None) -> ChangeResult | None:
+    """Why ``change`` is refused, given the key's current value ``current``.
 
     None if only the mirror's value was outdated.
     """
-    revision = found.mod_revision if found is not None else 0
+    revision = current.mod_revision if current is not None else 0
     if change.expect is not None and change.expect != revision:
-        return Result(Outcome.CONFLICT, revision)
+        return ChangeResult(ChangeOutcome.CONFLICT, revision)
     if change.parts is None:
-        return Result(Outcome.MISSING, 0) if found is None else None
-    if None in change.parts and (found is None or len(found.parts) < len(change.parts)):
-        return Result(Outcome.MISSING, revision)
+        return ChangeResult(ChangeOutcome.MISSING, 0) if current is None else None
+    if None in change.parts and (current is None or len(current.parts) < len(change.parts)):
+        return ChangeResult(ChangeOutcome.MISSING, revision)
     return None
 
 
-def read(change: Change, prefix: str) -> Json:
-    return {"request_range": {"key": b64(prefix + change.key)}}
+def build_read_operation(change: Change, prefix: str) -> Json:
+    return {"request_range": {"key": encode_key(prefix + change.key)}}
 
 
-def read_value(response: Json, prefix: str) -> Value | None:
+def parse_read_response(response: Json, prefix: str) -> Value | None:
     """The value that a ``request_range`` of one key found."""
     kvs = response.get("response_range", {}).get("kvs", [])
-    return value_of(kvs[0], prefix) if kvs else None
+    return to_store_value(kvs[0], prefix) if kvs else None
 
 
-def result(change: Change, response: Json, revision: int, prefix: str) -> Result:
+def parse_change_result(change: Change, response: Json, revision: int, prefix: str) -> ChangeResult:
     """The result of a successful change. A deleted value keeps its mod revision, not that of the delete."""
     if change.parts is not None:
-        return Result(Outcome.DONE, revision)
+        return ChangeResult(ChangeOutcome.DONE, revision)
     previous = response.get("response_delete_range", {}).get("prev_kvs", [])
-    return Result(Outcome.DONE, revision, value_of(previous[0], prefix) if previous else None)
+    return ChangeResult(ChangeOutcome.DONE, revision, to_store_value(previous[0], prefix) if previous else None)
 
 
-def once(request: str) -> tuple[Json, Json]:
+def build_idempotency_guard(request_id: str) -> tuple[Json, Json]:
     """A compare that holds if the request has not been applied yet, and an operation that reads its stored reply."""
-    key = b64(REQUESTS + request)
+    key = encode_key(REQUESTS_PREFIX + request_id)
     return {"key": key, "target": "VERSION", "result": "EQUAL", "version": "0"}, {"request_range": {"key": key}}
 
 
-def done_before(response: Json) -> Json | None:
+def parse_stored_reply(response: Json) -> Json | None:
     """The stored reply of a request that was done before; None if there is none."""
     kvs = response.get("response_range", {}).get("kvs", [])
     return kvs[0] if kvs else None
 
 
-def remember(request: str, lease: int, words: bytes) -> Json:
+def build_store_reply_operation(request_id: str, lease: int, encoded_reply: bytes) -> Json:
     from base64 import b64encode
 
-    value = b64encode(words).decode()
-    return {"request_put": {"key": b64(REQUESTS + request), "value": value, "lease": str(lease)}}
+    value = b64encode(encoded_reply).decode()
+    return {"request_put": {"key": encode_key(REQUESTS_PREFIX + request_id), "value": value, "lease": str(lease)}}

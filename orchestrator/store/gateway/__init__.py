@@ -3,7 +3,7 @@
 Owns the HTTP server and the translation between etcd's messages and the store's. It calls the store's actor and nothing
 else. The modules in reading order:
 
-- ``door``, ``http``: the actor with its routes, and the HTTP protocol
-- ``messages``, ``answers``, ``errors``: etcd's requests, answers and errors
+- ``server``, ``http``: the actor with its routes, and the HTTP protocol
+- ``messages``, ``responses``, ``errors``: etcd's requests, responses and errors
 - ``kv``, ``ranges``, ``txn``, ``leases``, ``watching``, ``maintenance``: the handlers of the requests
 """

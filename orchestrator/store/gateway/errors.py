@@ -42,7 +42,7 @@ NO_LEADER = "etcdserver: no leader"
 LEADER_LOST = "etcdserver: request timed out, possibly due to previous leader failure"
 BUSY = "etcdserver: too many requests"
 
-_REFUSED = {
+_ERROR_BY_STORE_CODE = {
     "compacted": (OUT_OF_RANGE, COMPACTED),
     "future": (OUT_OF_RANGE, FUTURE),
     "lease": (NOT_FOUND, NO_LEASE),
@@ -53,13 +53,13 @@ _REFUSED = {
 }
 
 
-def translate(error: BaseException) -> GatewayError:
+def to_gateway_error(error: BaseException) -> GatewayError:
     """The error of a request to the store, as etcd would report it."""
     match error:
         case GatewayError():
             return error
-        case Refused(code=code) if code in _REFUSED:
-            return GatewayError(*_REFUSED[code])
+        case Refused(code=code) if code in _ERROR_BY_STORE_CODE:
+            return GatewayError(*_ERROR_BY_STORE_CODE[code])
         case Refused():
             return GatewayError(INVALID_ARGUMENT, f"etcdserver: {error.message}")
         case AskTimeout():

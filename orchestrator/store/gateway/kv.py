@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Callable
 
 from actors import Ref
-from orchestrator.store.gateway.answers import FIRST_REVISION, Header, Json, key_values, pruned
+from orchestrator.store.gateway.answers import FIRST_REVISION, Json, ResponseHeader, encode_key_values, to_proto_json
 from orchestrator.store.gateway.errors import (
     COMPACTED,
     INVALID_ARGUMENT,
@@ -21,19 +21,19 @@ from orchestrator.store.gateway.errors import (
     OUT_OF_RANGE,
     RESOURCE_EXHAUSTED,
     GatewayError,
-    translate,
+    to_gateway_error,
 )
-from orchestrator.store.gateway.messages import CompactionRequest, PutRequest, RangeRequest, number_of
-from orchestrator.store.gateway.ranges import Span, span, text
+from orchestrator.store.gateway.messages import CompactionRequest, PutRequest, RangeRequest, parse_enum
+from orchestrator.store.gateway.ranges import KeyRange, decode_key, parse_key_range
 from orchestrator.store.protocol import (
     Batch,
     BatchReply,
     Change,
+    ChangeOutcome,
+    ChangeResult,
     Compact,
     Get,
-    Outcome,
     Range,
-    Result,
     StoreRequest,
     StoreStatus,
     Value,
@@ -43,9 +43,9 @@ SORT_ORDERS = ("NONE", "ASCEND", "DESCEND")
 SORT_TARGETS = ("KEY", "VERSION", "CREATE", "MOD", "VALUE")
 MAX_BATCH = 512
 """The most puts in one batch. This limits how long the store is busy with a batch."""
-PUMPS = 2
+MAX_PENDING_BATCHES = 2
 """The maximum number of pending batches: one is being written to disk, and the other waits behind it."""
-OVERLAP = 32
+MIN_OVERLAP_PUTS = 32
 """A second batch is sent only if this many puts wait. Fewer puts wait for the first batch and share the next fsync."""
 MAX_EXPECTED = 64
 MAX_TURNS = 16
@@ -53,7 +53,7 @@ MAX_TURNS = 16
 ASK_SECONDS = 30.0
 BEFORE_ALL = -1
 """Stands for the revision of the empty store in a read, because revision 0 means the current one."""
-KEEP_ORDER = {
+SORT_KEYS = {
     "VERSION": lambda value: value.version,
     "CREATE": lambda value: value.create_revision,
     "MOD": lambda value: value.mod_revision,
@@ -61,129 +61,131 @@ KEEP_ORDER = {
     "KEY": lambda value: value.key,
 }
 
-Done = Callable[[BatchReply | GatewayError, int], None]
+PutCallback = Callable[[BatchReply | GatewayError, int], None]
 
 
-class Puts:
+class PutBatcher:
     """The waiting puts, which a few tasks send to the store in batches. None is sent while ``exclusive`` is held."""
 
     def __init__(self, store: Ref[StoreRequest]) -> None:
         self._store = store
-        self._waiting: list[tuple[Change, Done]] = []
+        self._waiting: list[tuple[Change, PutCallback]] = []
         # Set when a batch may be sent.
         self._wake = asyncio.Event()
-        self._under_way = 0
+        self._batches_in_flight = 0
         # How many puts to expect soon: one from each client of the last batch, and those that arrived meanwhile.
         self._expected = 1
         self.exclusive = asyncio.Lock()
 
-    def put(self, change: Change, done: Done) -> None:
-        """Calls ``done`` with the reply and the change's position in it, or with an error."""
-        self._waiting.append((change, done))
-        self._look()
+    def put(self, change: Change, callback: PutCallback) -> None:
+        """Calls ``callback`` with the reply and the change's position in it, or with an error."""
+        self._waiting.append((change, callback))
+        self._wake_if_ready()
 
-    async def pump(self) -> None:
+    async def run_batch_loop(self) -> None:
         while True:
             await self._wake.wait()
-            if not self._due():
-                # The same put woke the other ``pump`` task, which has already taken it.
+            if not self._can_send_batch():
+                # The same put woke the other ``run_batch_loop`` task, which has already taken it.
                 self._wake.clear()
                 continue
-            self._under_way += 1
+            self._batches_in_flight += 1
             if self.exclusive.locked():
                 async with self.exclusive:
                     pass
-            await self._gather()
-            taken, self._waiting = self._waiting[:MAX_BATCH], self._waiting[MAX_BATCH:]
+            await self._wait_for_more_puts()
+            batch, self._waiting = self._waiting[:MAX_BATCH], self._waiting[MAX_BATCH:]
             self._wake.clear()
-            self._look()
+            self._wake_if_ready()
             try:
-                if taken:
-                    await self._commit(taken)
+                if batch:
+                    await self._commit_batch(batch)
             finally:
-                self._expected = min(len(taken) + len(self._waiting), MAX_EXPECTED)
-                self._under_way -= 1
-                self._look()
+                self._expected = min(len(batch) + len(self._waiting), MAX_EXPECTED)
+                self._batches_in_flight -= 1
+                self._wake_if_ready()
 
-    def _due(self) -> bool:
+    def _can_send_batch(self) -> bool:
         """Whether a batch may be sent: the first one, or a second one if enough puts wait."""
-        return bool(self._waiting) and (not self._under_way or len(self._waiting) >= OVERLAP)
+        return bool(self._waiting) and (not self._batches_in_flight or len(self._waiting) >= MIN_OVERLAP_PUTS)
 
-    def _look(self) -> None:
-        if self._due():
+    def _wake_if_ready(self) -> None:
+        if self._can_send_batch():
             self._wake.set()
 
-    async def _gather(self) -> None:
+    async def _wait_for_more_puts(self) -> None:
         """Waits briefly for more puts: clients that were answered together send their next requests together."""
         for _ in range(MAX_TURNS):
             if len(self._waiting) >= self._expected:
                 return
             await asyncio.sleep(0)
 
-    async def _commit(self, taken: list[tuple[Change, Done]]) -> None:
+    async def _commit_batch(self, batch: list[tuple[Change, PutCallback]]) -> None:
         reply: BatchReply | GatewayError
         try:
-            reply = await self._store.ask(Batch([change for change, _ in taken]), ASK_SECONDS)
+            reply = await self._store.ask(Batch([change for change, _ in batch]), ASK_SECONDS)
         except Exception as error:
-            reply = translate(error)
-        for place, (_, done) in enumerate(taken):
-            done(reply, place)
+            reply = to_gateway_error(error)
+        for index, (_, callback) in enumerate(batch):
+            callback(reply, index)
 
 
-def refused(result: Result) -> GatewayError | None:
+def error_for_result(result: ChangeResult) -> GatewayError | None:
     """The error for a change that was refused; None if it was done."""
     match result.outcome:
-        case Outcome.DONE:
+        case ChangeOutcome.DONE:
             return None
-        case Outcome.NO_SPACE:
+        case ChangeOutcome.NO_SPACE:
             return GatewayError(RESOURCE_EXHAUSTED, NO_SPACE)
-        case Outcome.NO_LEASE:
+        case ChangeOutcome.NO_LEASE:
             return GatewayError(NOT_FOUND, NO_LEASE)
         case _:
             return GatewayError(INVALID_ARGUMENT, f"etcdserver: {result.outcome.name.lower()}")
 
 
-def change_of(put: PutRequest) -> Change:
+def put_to_change(put: PutRequest) -> Change:
     """An unconditional put."""
     if not put.key:
         raise GatewayError(INVALID_ARGUMENT, KEY_MISSING)
-    return Change(text(put.key), (put.value,), lease=put.lease)
+    return Change(decode_key(put.key), (put.value,), lease=put.lease)
 
 
-class Reader:
+class RangeReader:
     """Reads ranges of the store."""
 
-    def __init__(self, store: Ref[StoreRequest], header: Header) -> None:
+    def __init__(self, store: Ref[StoreRequest], header: ResponseHeader) -> None:
         self._store = store
         self._header = header
 
-    async def range(self, request: RangeRequest) -> Json:
-        wanted = span(request.key, request.range_end)
-        revision = at_revision(request.revision)
-        values, count, current = await self.values(wanted, revision, whole=needs_all(request), limit=request.limit)
+    async def read_range(self, request: RangeRequest) -> Json:
+        key_range = parse_key_range(request.key, request.range_end)
+        revision = to_read_revision(request.revision)
+        values, count, current = await self.read_values(
+            key_range, revision, read_all=needs_all_values(request), limit=request.limit
+        )
         if request.revision:
             current = (await self._store.ask(StoreStatus(), ASK_SECONDS)).revision
-        return {"header": self._header.at(current), **range_answer(request, values, count)}
+        return {"header": self._header.at_revision(current), **build_range_response(request, values, count)}
 
-    async def values(
-        self, wanted: Span, revision: int = 0, *, whole: bool = True, limit: int = 0
+    async def read_values(
+        self, key_range: KeyRange, revision: int = 0, *, read_all: bool = True, limit: int = 0
     ) -> tuple[list[Value], int, int]:
-        """The values in a range (the first ``limit`` unless ``whole``), how many it has, and the revision read."""
+        """The values in a range (the first ``limit`` unless ``read_all``), how many it has, and the revision read."""
         if revision == BEFORE_ALL:
             status = await self._store.ask(StoreStatus(), ASK_SECONDS)
             if status.compacted:
                 raise GatewayError(OUT_OF_RANGE, COMPACTED)
             return [], 0, status.revision
-        if wanted.single:
-            got = await self._store.ask(Get([wanted.start], revision), ASK_SECONDS)
-            found = [value for value in got.values if value is not None]
-            return found, len(found), got.revision
-        asked = 0 if whole or not limit else limit
-        query = Range(wanted.prefix, wanted.after, asked, revision, before=wanted.before)
+        if key_range.single:
+            get_reply = await self._store.ask(Get([key_range.start], revision), ASK_SECONDS)
+            values = [value for value in get_reply.values if value is not None]
+            return values, len(values), get_reply.revision
+        page_limit = 0 if read_all or not limit else limit
+        query = Range(key_range.prefix, key_range.after, page_limit, revision, before=key_range.before)
         reply = await self._store.ask(query, ASK_SECONDS)
-        return [value for value in reply.values if value.key >= wanted.start], reply.count, reply.revision
+        return [value for value in reply.values if value.key >= key_range.start], reply.count, reply.revision
 
-    async def previous(self, key: str, revision: int) -> Value | None:
+    async def read_previous_value(self, key: str, revision: int) -> Value | None:
         """The value of ``key`` before the change at ``revision``."""
         value: Value | None = (await self._store.ask(Get([key], revision - 1), ASK_SECONDS)).values[0]
         return value
@@ -193,41 +195,41 @@ class Reader:
             raise GatewayError(OUT_OF_RANGE, COMPACTED)
         await self._store.ask(Compact(request.revision - FIRST_REVISION), ASK_SECONDS)
         status = await self._store.ask(StoreStatus(), ASK_SECONDS)
-        return {"header": self._header.at(status.revision)}
+        return {"header": self._header.at_revision(status.revision)}
 
 
-def at_revision(asked: int) -> int:
+def to_read_revision(etcd_revision: int) -> int:
     """Converts a revision of etcd to one of the store. 0 or less means the current one, as 0 does in the store."""
-    if asked <= 0:
+    if etcd_revision <= 0:
         return 0
-    return asked - FIRST_REVISION or BEFORE_ALL
+    return etcd_revision - FIRST_REVISION or BEFORE_ALL
 
 
-def needs_all(request: RangeRequest) -> bool:
+def needs_all_values(request: RangeRequest) -> bool:
     """Whether the request needs more than the first values in order of keys, because it sorts or filters."""
-    order = number_of(request.sort_order, SORT_ORDERS, "sort_order")
-    target = number_of(request.sort_target, SORT_TARGETS, "sort_target")
+    order = parse_enum(request.sort_order, SORT_ORDERS, "sort_order")
+    target = parse_enum(request.sort_target, SORT_TARGETS, "sort_target")
     filtered = request.min_mod_revision or request.max_mod_revision
     return bool(filtered or request.min_create_revision or request.max_create_revision or target or order == 2)
 
 
-def range_answer(request: RangeRequest, values: list[Value], count: int) -> Json:
-    """The body of the answer, from all values in the range or from the first ``limit``."""
+def build_range_response(request: RangeRequest, values: list[Value], count: int) -> Json:
+    """The body of the response, from all values in the range or from the first ``limit``."""
     if request.count_only:
-        return pruned(count=count)
-    values = [value for value in values if _within(request, value)]
-    order = number_of(request.sort_order, SORT_ORDERS, "sort_order")
-    target = SORT_TARGETS[number_of(request.sort_target, SORT_TARGETS, "sort_target")]
+        return to_proto_json(count=count)
+    values = [value for value in values if _matches_revision_filters(request, value)]
+    order = parse_enum(request.sort_order, SORT_ORDERS, "sort_order")
+    target = SORT_TARGETS[parse_enum(request.sort_target, SORT_TARGETS, "sort_target")]
     if order == 2 or (target != "KEY" and (order or target)):
-        values = sorted(values, key=KEEP_ORDER[target], reverse=order == 2)
+        values = sorted(values, key=SORT_KEYS[target], reverse=order == 2)
     more = False
     if request.limit > 0:
-        more = count > request.limit if not needs_all(request) else len(values) > request.limit
+        more = count > request.limit if not needs_all_values(request) else len(values) > request.limit
         values = values[: request.limit]
-    return pruned(kvs=key_values(values, keys_only=request.keys_only), more=more, count=count)
+    return to_proto_json(kvs=encode_key_values(values, keys_only=request.keys_only), more=more, count=count)
 
 
-def _within(request: RangeRequest, value: Value) -> bool:
+def _matches_revision_filters(request: RangeRequest, value: Value) -> bool:
     mod, create = value.mod_revision + FIRST_REVISION, value.create_revision + FIRST_REVISION
     if request.min_mod_revision and mod < request.min_mod_revision:
         return False

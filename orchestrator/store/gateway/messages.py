@@ -12,7 +12,7 @@ import orjson
 
 from orchestrator.store.gateway.errors import INVALID_ARGUMENT, GatewayError
 
-Name = str | int
+EnumValue = str | int
 """A value of an enumeration: its name or its number."""
 R = TypeVar("R", bound=msgspec.Struct)
 
@@ -22,8 +22,8 @@ class RangeRequest(msgspec.Struct, forbid_unknown_fields=True):
     range_end: bytes = b""
     limit: int = 0
     revision: int = 0
-    sort_order: Name = 0
-    sort_target: Name = 0
+    sort_order: EnumValue = 0
+    sort_target: EnumValue = 0
     serializable: bool = False
     keys_only: bool = False
     count_only: bool = False
@@ -51,8 +51,8 @@ class DeleteRangeRequest(msgspec.Struct, forbid_unknown_fields=True):
 class Comparison(msgspec.Struct, forbid_unknown_fields=True):
     key: bytes = b""
     range_end: bytes = b""
-    result: Name = 0
-    target: Name = 0
+    result: EnumValue = 0
+    target: EnumValue = 0
     version: int = 0
     create_revision: int = 0
     mod_revision: int = 0
@@ -97,7 +97,7 @@ class WatchCreate(msgspec.Struct, forbid_unknown_fields=True):
     range_end: bytes = b""
     start_revision: int = 0
     progress_notify: bool = False
-    filters: list[Name] = []
+    filters: list[EnumValue] = []
     prev_kv: bool = False
     watch_id: int = 0
     fragment: bool = False
@@ -131,51 +131,55 @@ class MoveLeaderRequest(msgspec.Struct, rename={"target_id": "targetID"}):
     target_id: int
 
 
-class Nothing(msgspec.Struct):
+class EmptyRequest(msgspec.Struct):
     """A request whose fields are ignored."""
 
 
 _decoders: dict[type[msgspec.Struct], msgspec.json.Decoder[Any]] = {}
 
 
-def decode(body: bytes, kind: type[R]) -> R:
-    """Raises ``GatewayError``."""
+def decode_request(body: bytes, kind: type[R]) -> R:
+    """Decodes the JSON body of a request as ``kind``. Raises ``GatewayError``."""
     decoder = _decoders.get(kind)
     if decoder is None:
         decoder = _decoders[kind] = msgspec.json.Decoder(kind, strict=False)
     try:
-        made: R = decoder.decode(body or b"{}")
-        return made
+        request: R = decoder.decode(body or b"{}")
+        return request
     except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError):
         pass
     try:
-        return msgspec.convert(_known(orjson.loads(body), kind), kind, strict=False)
+        return msgspec.convert(_keep_known_fields(orjson.loads(body), kind), kind, strict=False)
     except (msgspec.MsgspecError, orjson.JSONDecodeError, UnicodeDecodeError, RecursionError) as error:
         raise GatewayError(INVALID_ARGUMENT, f"expected {kind.__name__}: {error}") from error
 
 
-def _known(value: Any, kind: type[msgspec.Struct]) -> Any:
+def _keep_known_fields(value: Any, kind: type[msgspec.Struct]) -> Any:
     """Keeps the fields that ``kind`` has, in the protocol's spelling. Ignores the others, as etcd does."""
     if not isinstance(value, dict):
         return value
-    made = {}
+    fields = {}
     for name, item in value.items():
-        field = name if name.isupper() else _snake_name(name)
+        field = name if name.isupper() else _to_snake_case(name)
         if item is None or field not in kind.__struct_fields__:
             continue
-        inner = _INNER.get((kind, field))
-        if inner is None:
-            made[field] = item
+        nested_kind = _NESTED_TYPES.get((kind, field))
+        if nested_kind is None:
+            fields[field] = item
         else:
-            made[field] = [_known(one, inner) for one in item] if isinstance(item, list) else _known(item, inner)
-    return made
+            fields[field] = (
+                [_keep_known_fields(element, nested_kind) for element in item]
+                if isinstance(item, list)
+                else _keep_known_fields(item, nested_kind)
+            )
+    return fields
 
 
-def _snake_name(name: str) -> str:
-    return "".join(f"_{letter.lower()}" if letter.isupper() else letter for letter in name)
+def _to_snake_case(name: str) -> str:
+    return "".join(f"_{character.lower()}" if character.isupper() else character for character in name)
 
 
-_INNER: dict[tuple[type[msgspec.Struct], str], type[msgspec.Struct]] = {
+_NESTED_TYPES: dict[tuple[type[msgspec.Struct], str], type[msgspec.Struct]] = {
     (TxnRequest, "compare"): Comparison,
     (TxnRequest, "success"): RequestOp,
     (TxnRequest, "failure"): RequestOp,
@@ -188,10 +192,10 @@ _INNER: dict[tuple[type[msgspec.Struct], str], type[msgspec.Struct]] = {
 }
 
 
-def number_of(name: Name, names: tuple[str, ...], what: str) -> int:
+def parse_enum(name: EnumValue, names: tuple[str, ...], field: str) -> int:
     """The number of an enumeration's value. Raises ``GatewayError``."""
     if isinstance(name, str) and name in names:
         return names.index(name)
     if isinstance(name, int) and 0 <= name < len(names):
         return name
-    raise GatewayError(INVALID_ARGUMENT, f"{what}: expected one of {', '.join(names)}, found {name!r}")
+    raise GatewayError(INVALID_ARGUMENT, f"{field}: expected one of {', '.join(names)}, found {name!r}")

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True)
-class Asked:
+class RelayRequest:
     """A request to start an API server, from the stub process (relay) that envtest runs in place of etcd.
 
     ``link`` is the connection to the relay, and ``listener`` is the socket that the relay has bound. ``output`` holds
@@ -23,16 +23,16 @@ class Asked:
     folder: str
     arguments: tuple[str, ...]
 
-    def tell(self, line: str) -> None:
+    def write_stderr(self, line: str) -> None:
         os.write(self.output[1], f"{line}\n".encode())
 
-    async def ended(self) -> None:
+    async def wait_for_exit(self) -> None:
         """Wait until the relay got a signal or has ended."""
         self.link.setblocking(False)
         with suppress(ConnectionError):
             await asyncio.get_running_loop().sock_recv(self.link, 1)
 
-    def end(self, code: int) -> None:
+    def finish(self, code: int) -> None:
         """Release the port, and let the relay end with this exit code."""
         self.listener.close()
         try:
@@ -46,18 +46,20 @@ class Asked:
                 os.close(number)
 
 
-def accept(link: socket.socket) -> Asked:
+def read_relay_request(link: socket.socket) -> RelayRequest:
     """Read the request of a relay, which sends it at once. Raises ConnectionError if it is gone."""
     link.setblocking(True)
-    head, passed, _, _ = socket.recv_fds(link, 4, 3)
-    if len(passed) != 3:
+    head, descriptors, _, _ = socket.recv_fds(link, 4, 3)
+    if len(descriptors) != 3:
         raise ConnectionError("the relay has ended")
-    left = int.from_bytes(head, "big")
+    length = int.from_bytes(head, "big")
     message = b""
-    while len(message) < left:
-        received = link.recv(left - len(message))
+    while len(message) < length:
+        received = link.recv(length - len(message))
         if not received:
             raise ConnectionError("the relay has ended")
         message += received
-    folder, *arguments = (os.fsdecode(word) for word in message.split(b"\0"))
-    return Asked(link, socket.socket(fileno=passed[2]), (passed[0], passed[1]), folder, tuple(arguments))
+    folder, *arguments = (os.fsdecode(argument) for argument in message.split(b"\0"))
+    return RelayRequest(
+        link, socket.socket(fileno=descriptors[2]), (descriptors[0], descriptors[1]), folder, tuple(arguments)
+    )

@@ -11,33 +11,33 @@ from orchestrator.testing.envtest import relay
 
 PROGRAMS = {"etcd": ("--unsafe-no-fsync",), "kube-apiserver": ("--etcd-servers", "--secure-port")}
 """The programs, and the flags that their ``--help`` lists. envtest looks for flags that only some versions have."""
-SERVER = """#!/bin/sh
+SERVER_SCRIPT = """#!/bin/sh
 case " $* " in *" --help "*) printf '      %s\\n' {flags}; exit;; esac
 exec {python} -I -S {relay} {program} {folder} "$@"
 """
-KUBECTL = """#!/bin/sh
+KUBECTL_SCRIPT = """#!/bin/sh
 exec {kubectl} "$@"
 """
-OWN_KUBECTL = """#!/bin/sh
+FALLBACK_KUBECTL_SCRIPT = """#!/bin/sh
 case "$1" in --kubeconfig=*) KUBECONFIG=${{1#*=}}; export KUBECONFIG; shift;; esac
 exec {python} -m orchestrator.cli.main "$@"
 """
 """The script that replaces kubectl where none is installed. It runs ``podium``, which has most of the same commands."""
 
 
-def lay(folder: Path) -> dict[str, str]:
+def write_assets(folder: Path) -> dict[str, str]:
     """Write the scripts to ``folder``. Returns the variables by which envtest finds them."""
     folder.mkdir()
     kubectl = shutil.which("kubectl") or ""
-    words = {"python": sys.executable, "relay": relay.__file__, "folder": str(folder), "kubectl": kubectl}
-    quoted = {name: shlex.quote(word) for name, word in words.items()}
+    values = {"python": sys.executable, "relay": relay.__file__, "folder": str(folder), "kubectl": kubectl}
+    quoted = {name: shlex.quote(value) for name, value in values.items()}
     for program, flags in PROGRAMS.items():
-        _write(folder / program, SERVER.format(program=program, flags=" ".join(flags), **quoted))
-    _write(folder / "kubectl", (KUBECTL if kubectl else OWN_KUBECTL).format(**quoted))
+        _write_script(folder / program, SERVER_SCRIPT.format(program=program, flags=" ".join(flags), **quoted))
+    _write_script(folder / "kubectl", (KUBECTL_SCRIPT if kubectl else FALLBACK_KUBECTL_SCRIPT).format(**quoted))
     paths = {f"TEST_ASSET_{name.upper().replace('-', '_')}": str(folder / name) for name in (*PROGRAMS, "kubectl")}
     return {"KUBEBUILDER_ASSETS": str(folder), **paths}
 
 
-def _write(path: Path, text: str) -> None:
+def _write_script(path: Path, text: str) -> None:
     path.write_text(text)
     path.chmod(0o700)

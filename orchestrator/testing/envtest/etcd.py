@@ -11,64 +11,64 @@ from pathlib import Path
 from orchestrator.apiserver.flags import FlagError
 from orchestrator.daemon.loop import new_loop
 from orchestrator.store.memory_log import MemoryLog
-from orchestrator.testing.envtest.asked import Asked, accept
-from orchestrator.testing.envtest.flags import parse, read
-from orchestrator.testing.envtest.plane import Plane
+from orchestrator.testing.envtest.asked import RelayRequest, read_relay_request
+from orchestrator.testing.envtest.flags import build_settings, parse_flags
+from orchestrator.testing.envtest.plane import EnvtestApiServer
 
 
-def run(asked: Asked, line: socket.socket) -> None:
-    """Serve until the socket ``line`` closes, or the stub process that envtest started as etcd is told to stop."""
-    os.dup2(asked.output[0], sys.stdout.fileno())
-    os.dup2(asked.output[1], sys.stderr.fileno())
+def run_environment(request: RelayRequest, parent_socket: socket.socket) -> None:
+    """Serve until ``parent_socket`` closes, or the stub process that envtest started as etcd is told to stop."""
+    os.dup2(request.output[0], sys.stdout.fileno())
+    os.dup2(request.output[1], sys.stderr.fileno())
     with asyncio.Runner(loop_factory=new_loop) as runner:
-        runner.run(_serve(asked, line))
-    asked.end(0)
+        runner.run(_serve_until_exit(request, parent_socket))
+    request.finish(0)
 
 
-def rehearse() -> None:
+def warm_up_caches() -> None:
     """Run an API server once. This fills caches, which the children of this process then have."""
 
-    async def once() -> None:
-        async with Plane(None, MemoryLog()):
+    async def start_and_stop() -> None:
+        async with EnvtestApiServer(None, MemoryLog()):
             pass
 
     with asyncio.Runner(loop_factory=new_loop) as runner:
-        runner.run(once())
+        runner.run(start_and_stop())
 
 
-async def _serve(asked: Asked, line: socket.socket) -> None:
-    asyncio.get_running_loop().add_reader(line, os._exit, 1)
-    ended = asyncio.create_task(asked.ended(), name="end")
-    planes = asyncio.create_task(_serve_planes(asked.listener), name="API servers")
-    await asyncio.wait([ended, planes], return_when=asyncio.FIRST_COMPLETED)
-    if planes.done():
-        planes.result()  # Re-raise the task's error, which ends this process and its relays.
-    planes.cancel()
-    await asyncio.wait([planes])
+async def _serve_until_exit(request: RelayRequest, parent_socket: socket.socket) -> None:
+    asyncio.get_running_loop().add_reader(parent_socket, os._exit, 1)
+    ended = asyncio.create_task(request.wait_for_exit(), name="end")
+    servers = asyncio.create_task(_serve_api_servers(request.listener), name="API servers")
+    await asyncio.wait([ended, servers], return_when=asyncio.FIRST_COMPLETED)
+    if servers.done():
+        servers.result()  # Re-raise the task's error, which ends this process and its relays.
+    servers.cancel()
+    await asyncio.wait([servers])
 
 
-async def _serve_planes(listener: socket.socket) -> None:
+async def _serve_api_servers(listener: socket.socket) -> None:
     """Run one API server after the other."""
     memory = MemoryLog()
     listener.setblocking(False)
     while True:
         link, _ = await asyncio.get_running_loop().sock_accept(listener)
         try:
-            asked = accept(link)
+            request = read_relay_request(link)
         except ConnectionError:  # the relay was killed meanwhile
             continue
-        asked.end(await _serve_plane(asked, memory))
+        request.finish(await _run_api_server(request, memory))
 
 
-async def _serve_plane(asked: Asked, memory: MemoryLog) -> int:
+async def _run_api_server(request: RelayRequest, memory: MemoryLog) -> int:
     """Run one API server, and return the exit code for its relay."""
     try:
-        flags = read(parse(asked.arguments), Path(asked.folder))
+        flags = build_settings(parse_flags(request.arguments), Path(request.folder))
         for name in flags.ignored:
-            asked.tell(f"kube-apiserver: --{name} has no effect in Podium")
-        async with Plane(flags, memory, asked.listener):
-            await asked.ended()
+            request.write_stderr(f"kube-apiserver: --{name} has no effect in Podium")
+        async with EnvtestApiServer(flags, memory, request.listener):
+            await request.wait_for_exit()
     except FlagError as error:
-        asked.tell(f"kube-apiserver: --{error.flag}: {error}")
+        request.write_stderr(f"kube-apiserver: --{error.flag}: {error}")
         return 1
     return 0

@@ -7,25 +7,28 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from orchestrator.apimachinery.durations import go_duration
-from orchestrator.apiserver.flags import FLAGS, FlagError, resolve
+from orchestrator.apimachinery.durations import parse_go_duration
+from orchestrator.apiserver.flags import FLAGS, FlagError, resolve_flags
 from orchestrator.daemon.config import ClusterConfig
 from orchestrator.daemon.errors import ConfigError
 
-READ = (
+SUPPORTED_FLAGS = (
     *("bind-address", "cert-dir", "client-ca-file", "event-ttl", "secure-port", "service-account-issuer"),
     *("api-audiences", "service-account-signing-key-file", "service-cluster-ip-range", "service-node-port-range"),
     *("tls-cert-file", "tls-private-key-file"),
 )
 """The flags of kube-apiserver that are used here, besides those in ``apiserver.flags``."""
-MET = ("allow-privileged", "etcd-prefix", "etcd-servers", "service-account-key-file", "v")
+SILENTLY_IGNORED_FLAGS = ("allow-privileged", "etcd-prefix", "etcd-servers", "service-account-key-file", "v")
 """Flags that have no effect here and are not reported as ignored."""
 DEFAULT_RANGE = "10.0.0.0/24"
 
 
 @dataclass(frozen=True, slots=True)
-class PlaneFlags:
-    """``server`` are fields of ``ServerConfig``; ``ignored`` the given flags that have no effect."""
+class ApiServerFlags:
+    """The settings that the flags of kube-apiserver give.
+
+    ``server`` holds fields of ``ServerConfig``; ``ignored`` lists the given flags that have no effect.
+    """
 
     cluster: ClusterConfig
     server: dict[str, Any]
@@ -38,25 +41,25 @@ class PlaneFlags:
     ignored: tuple[str, ...]
 
 
-def parse(arguments: Sequence[str]) -> dict[str, str]:
+def parse_flags(arguments: Sequence[str]) -> dict[str, str]:
     """The values of ``--name=value`` or ``--name value`` by name. Those of repeated flags are joined by commas."""
-    found: dict[str, str] = {}
-    words = iter(range(len(arguments)))
-    for at in words:
-        name, equals, value = arguments[at].removeprefix("-").removeprefix("-").partition("=")
-        if not arguments[at].startswith("-") or not name:
-            raise FlagError(arguments[at], "expected a flag such as --secure-port=6443")
+    values: dict[str, str] = {}
+    positions = iter(range(len(arguments)))
+    for index in positions:
+        name, equals, value = arguments[index].removeprefix("-").removeprefix("-").partition("=")
+        if not arguments[index].startswith("-") or not name:
+            raise FlagError(arguments[index], "expected a flag such as --secure-port=6443")
         if not equals:
-            follows = at + 1 < len(arguments) and not arguments[at + 1].startswith("--")
-            value = arguments[next(words)] if follows else "true"
-        found[name] = f"{found[name]},{value}" if name in found else value
-    return found
+            follows = index + 1 < len(arguments) and not arguments[index + 1].startswith("--")
+            value = arguments[next(positions)] if follows else "true"
+        values[name] = f"{values[name]},{value}" if name in values else value
+    return values
 
 
-def read(flags: Mapping[str, str], folder: Path) -> PlaneFlags:
+def build_settings(flags: Mapping[str, str], folder: Path) -> ApiServerFlags:
     """The settings of an API server; paths are relative to ``folder``. Raises ``FlagError``."""
 
-    def path(name: str, default: str = "") -> Path | None:
+    def resolve_path(name: str, default: str = "") -> Path | None:
         text = flags.get(name, default)
         return folder / text if text else None
 
@@ -65,53 +68,55 @@ def read(flags: Mapping[str, str], folder: Path) -> PlaneFlags:
         cluster = ClusterConfig(
             nodes=0,
             runtime="simulated",
-            listen=(flags.get("bind-address", "127.0.0.1"), _number(flags, "secure-port", 6443)),
+            listen=(flags.get("bind-address", "127.0.0.1"), _parse_port(flags, "secure-port", 6443)),
             service_cidr=flags.get("service-cluster-ip-range", DEFAULT_RANGE),
-            apiserver=resolve({name: _typed(name, flags[name]) for name in flags if name in FLAGS}, folder),
+            apiserver=resolve_flags(
+                {name: _convert_flag_value(name, flags[name]) for name in flags if name in FLAGS}, folder
+            ),
         )
     except ConfigError as error:
         raise FlagError("service-cluster-ip-range", str(error)) from error
-    return PlaneFlags(
+    return ApiServerFlags(
         cluster=cluster,
-        server=_server(flags),
-        certificate=path("tls-cert-file") or keys / "apiserver.crt",
-        key=path("tls-private-key-file") or keys / "apiserver.key",
+        server=_build_server_fields(flags),
+        certificate=resolve_path("tls-cert-file") or keys / "apiserver.crt",
+        key=resolve_path("tls-private-key-file") or keys / "apiserver.key",
         creates_keys="tls-cert-file" not in flags,
-        signing_key=path("service-account-signing-key-file"),
-        client_ca=path("client-ca-file"),
-        ignored=tuple(name for name in flags if name not in (*READ, *MET, *FLAGS)),
+        signing_key=resolve_path("service-account-signing-key-file"),
+        client_ca=resolve_path("client-ca-file"),
+        ignored=tuple(name for name in flags if name not in (*SUPPORTED_FLAGS, *SILENTLY_IGNORED_FLAGS, *FLAGS)),
     )
 
 
-def _server(flags: Mapping[str, str]) -> dict[str, Any]:
+def _build_server_fields(flags: Mapping[str, str]) -> dict[str, Any]:
     """The fields of ``ServerConfig`` that ``ClusterConfig`` does not set."""
-    found: dict[str, Any] = {}
+    fields: dict[str, Any] = {}
     if "service-account-issuer" in flags:
-        found["issuer"] = flags["service-account-issuer"].split(",")[0]
-        found["audiences"] = (found["issuer"],)
+        fields["issuer"] = flags["service-account-issuer"].split(",")[0]
+        fields["audiences"] = (fields["issuer"],)
     if "api-audiences" in flags:
-        found["audiences"] = tuple(flags["api-audiences"].split(","))
+        fields["audiences"] = tuple(flags["api-audiences"].split(","))
     if "event-ttl" in flags:
         try:
-            found["event_ttl_seconds"] = go_duration(flags["event-ttl"])
+            fields["event_ttl_seconds"] = parse_go_duration(flags["event-ttl"])
         except ValueError as error:
             raise FlagError("event-ttl", str(error)) from error
     if "service-node-port-range" in flags:
         first, _, last = flags["service-node-port-range"].partition("-")
         if not (first.isdigit() and last.isdigit()):
             raise FlagError("service-node-port-range", f"expected 30000-32767, found {first}-{last}")
-        found |= {"node_port_first": int(first), "node_port_last": int(last)}
-    return found
+        fields |= {"node_port_first": int(first), "node_port_last": int(last)}
+    return fields
 
 
-def _typed(name: str, text: str) -> Any:
+def _convert_flag_value(name: str, text: str) -> Any:
     kind = FLAGS[name].kind
     if kind is bool and text in ("true", "false"):
         return text == "true"
     return int(text) if kind is int and text.isdigit() else text
 
 
-def _number(flags: Mapping[str, str], name: str, default: int) -> int:
+def _parse_port(flags: Mapping[str, str], name: str, default: int) -> int:
     text = flags.get(name, str(default))
     if not text.isdigit() or not 0 < int(text) < 65536:
         raise FlagError(name, f"expected a port, found {text!r}")

@@ -17,30 +17,30 @@ from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
-from orchestrator.testing.envtest.relay import NURSERY
+from orchestrator.testing.envtest.relay import FORK_SERVER_SOCKET
 
 
 @contextmanager
-def nursery(folder: Path) -> Iterator[None]:
+def run_fork_server(folder: Path) -> Iterator[None]:
     """Until the context ends, start a server for each relay: a stub process that envtest runs as etcd. ``folder`` has
     the sockets. Call it before any thread runs."""
-    ours, line = socket.socketpair()
+    parent_end, child_end = socket.socketpair()
     child = os.fork()
     if not child:
-        ours.close()
-        _ended_with(lambda: _live(folder, line))
-    line.close()
-    ours.recv(1)  # until it listens
+        parent_end.close()
+        _run_and_exit(lambda: _accept_relays(folder, child_end))
+    child_end.close()
+    parent_end.recv(1)  # until it listens
     try:
         yield
     finally:
         os.killpg(child, signal.SIGKILL)  # also kills the servers, whose state is only in memory
         os.waitpid(child, 0)
-        ours.close()
+        parent_end.close()
 
 
-def _live(folder: Path, line: socket.socket) -> None:
-    """Fork a server for each relay (envtest's stub process) that connects, until the parent's end of ``line``
+def _accept_relays(folder: Path, parent_socket: socket.socket) -> None:
+    """Fork a server for each relay (envtest's stub process) that connects, until the parent's end of ``parent_socket``
     closes."""
     os.setpgid(0, 0)  # In its own process group, this process does not get the Ctrl-C meant for the command.
     for number in (signal.SIGTERM, signal.SIGHUP):
@@ -48,45 +48,45 @@ def _live(folder: Path, line: socket.socket) -> None:
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # children leave no zombies
     os.chdir(folder)
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-    listener.bind(NURSERY)
+    listener.bind(FORK_SERVER_SOCKET)
     listener.listen()
-    line.sendall(b".")
+    parent_socket.sendall(b".")
     is_ready = False
-    while line not in select.select([listener, line], [], [])[0]:
+    while parent_socket not in select.select([listener, parent_socket], [], [])[0]:
         link, _ = listener.accept()
         if not is_ready:
-            _prepare()
+            _preload_modules()
             is_ready = True
         if not os.fork():
             listener.close()
-            _ended_with(partial(_serve, link, line))
+            _run_and_exit(partial(_serve_relay, link, parent_socket))
         link.close()
 
 
-def _prepare() -> None:
+def _preload_modules() -> None:
     from orchestrator.testing.companion import log_errors_only
 
     log_errors_only()  # Call this before other imports: it keeps structlog from importing rich.
-    from orchestrator.testing.envtest.etcd import rehearse
+    from orchestrator.testing.envtest.etcd import warm_up_caches
 
-    rehearse()
+    warm_up_caches()
     gc.collect()
     gc.freeze()  # Otherwise the garbage collector would write to the pages that the forked children share.
 
 
-def _serve(link: socket.socket, line: socket.socket) -> None:
+def _serve_relay(link: socket.socket, parent_socket: socket.socket) -> None:
     from orchestrator.testing.envtest import etcd
-    from orchestrator.testing.envtest.asked import accept
+    from orchestrator.testing.envtest.asked import read_relay_request
 
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     try:
-        asked = accept(link)
+        request = read_relay_request(link)
     except ConnectionError:  # the relay was killed meanwhile
         return
-    etcd.run(asked, line)
+    etcd.run_environment(request, parent_socket)
 
 
-def _ended_with(work: Callable[[], None]) -> None:
+def _run_and_exit(work: Callable[[], None]) -> None:
     """End this process after ``work``, without the exit handlers and buffers, which belong to the parent."""
     try:
         work()

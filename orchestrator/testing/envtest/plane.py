@@ -18,20 +18,20 @@ from typing import Any
 from actors import Supervisor, one_for_one
 from orchestrator.api.schema import Resource
 from orchestrator.apiserver.admission.plugins import Plugin
-from orchestrator.apiserver.certs import key_pem, make_ca, make_serving, new_key
+from orchestrator.apiserver.certs import key_pem, make_ca, make_serving_cert, new_key
 from orchestrator.apiserver.flags import FlagError
-from orchestrator.apiserver.http.door import HttpDoor
-from orchestrator.apiserver.tokens import Tokens
+from orchestrator.apiserver.http.door import HttpServer
+from orchestrator.apiserver.tokens import TokenSigner
 from orchestrator.apiserver.writes.write import Operation, Write
-from orchestrator.composition.cluster import Cluster
+from orchestrator.composition.cluster import ClusterRuntime
 from orchestrator.composition.pki import Pki
-from orchestrator.composition.placement import controller_part
-from orchestrator.composition.specs import RESTARTS, group
+from orchestrator.composition.placement import format_controller_part
+from orchestrator.composition.specs import RESTARTS, build_supervisor
 from orchestrator.daemon.config import ClusterConfig
 from orchestrator.store.memory_log import MemoryLog
-from orchestrator.testing.envtest.flags import PlaneFlags
+from orchestrator.testing.envtest.flags import ApiServerFlags
 
-PARTS = ("customresourcedefinition", "apiservice-registration")
+BUILT_IN_CONTROLLERS = ("customresourcedefinition", "apiservice-registration")
 
 
 REMOVAL_SECONDS = 0.02
@@ -51,69 +51,74 @@ def _deletes_pods(operation: Operation, resource: Resource, subresource: str) ->
     return operation is Operation.DELETE and resource.plural == "pods" and not (resource.group or subresource)
 
 
-class Plane(Cluster):
+class EnvtestApiServer(ClusterRuntime):
     """The API server for envtest. Without ``flags`` it opens no port.
 
-    A later ``Plane`` with the same ``memory`` finds all objects again.
+    A later ``EnvtestApiServer`` with the same ``memory`` finds all objects again.
     """
 
     plugins = (Plugin("PodRemoval", _wait_for_watchers, _deletes_pods, outside=True, concerns=_is_removed_next),)
 
-    def __init__(self, flags: PlaneFlags | None, memory: MemoryLog, listener: socket.socket | None = None) -> None:
+    def __init__(self, flags: ApiServerFlags | None, memory: MemoryLog, listener: socket.socket | None = None) -> None:
         if flags is None:
             super().__init__(ClusterConfig(nodes=0, runtime="simulated"))
         else:
-            super().__init__(flags.cluster, pki=keys(flags))
+            super().__init__(flags.cluster, pki=load_pki(flags))
         self.memory = memory
         self._listener = listener
         self._server_fields = flags.server if flags else {}
 
-    async def _start(self) -> None:
+    async def _start_components(self) -> None:
         components, system = self.components, self.system
         components.server_config = replace(components.server_config, **self._server_fields)
         self.client, self.informers = components.client, components.informers
-        await system.spawn(self._server(), name="server")
+        await system.spawn(self._build_server_supervisor(), name="server")
         await system.spawn(Supervisor(one_for_one, RESTARTS, self._informer_specs), name="informers")
-        await system.spawn(self._events(), name="events")
-        await system.spawn(self._control_plane(), name="control-plane")
-        await self._open(placed=False)
+        await system.spawn(self._build_events_supervisor(), name="events")
+        await system.spawn(self._build_control_plane_supervisor(), name="control-plane")
+        await self._start_http_server(placed=False)
 
-    def make_door(self, *args: Any, **options: Any) -> HttpDoor:
+    def make_door(self, *args: Any, **options: Any) -> HttpServer:
         return super().make_door(*args, listener=self._listener, **options)
 
-    def _control_plane(self) -> Supervisor:
-        return group(one_for_one, *(self._member(controller_part(name), name) for name in PARTS))
+    def _build_control_plane_supervisor(self) -> Supervisor:
+        return build_supervisor(
+            one_for_one,
+            *(self._build_component_spec(format_controller_part(name), name) for name in BUILT_IN_CONTROLLERS),
+        )
 
 
-def _create(folder: Path, host: str) -> None:
+def _create_serving_certificate(folder: Path, host: str) -> None:
     """A certificate for these names, signed by an authority that nobody keeps."""
     now = datetime.now(UTC)
-    make_serving(make_ca(now), now, [host or "127.0.0.1", "localhost"]).save(folder, "apiserver")
+    make_serving_cert(make_ca(now), now, [host or "127.0.0.1", "localhost"]).save(folder, "apiserver")
 
 
-def keys(flags: PlaneFlags) -> Pki:
+def load_pki(flags: ApiServerFlags) -> Pki:
     """The keys that the flags name. Raises ``FlagError``."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.num_tickets = 0  # as in ``certs.server_context``
     context.set_alpn_protocols(["http/1.1"])
     client_ca, signing = "", b""
-    with _of("tls-cert-file"):
+    with _flag_errors("tls-cert-file"):
         if flags.creates_keys and not flags.certificate.exists():
-            _create(flags.certificate.parent, flags.cluster.listen[0] if flags.cluster.listen else "")
+            _create_serving_certificate(
+                flags.certificate.parent, flags.cluster.listen[0] if flags.cluster.listen else ""
+            )
         context.load_cert_chain(flags.certificate, flags.key)
     if flags.client_ca is not None:
-        with _of("client-ca-file"):
+        with _flag_errors("client-ca-file"):
             client_ca = flags.client_ca.read_text()
             context.load_verify_locations(cadata=client_ca)
             context.verify_mode = ssl.CERT_OPTIONAL
-    with _of("service-account-signing-key-file"):
+    with _flag_errors("service-account-signing-key-file"):
         signing = flags.signing_key.read_bytes() if flags.signing_key else key_pem(new_key())
     issuer = flags.server.get("issuer", "https://kubernetes.default.svc.cluster.local")
-    return Pki(client_ca, context, Tokens(signing, issuer), kubeconfig="", authority=None, front_proxy=None)
+    return Pki(client_ca, context, TokenSigner(signing, issuer), kubeconfig="", authority=None, front_proxy=None)
 
 
 @contextmanager
-def _of(flag: str) -> Iterator[None]:
+def _flag_errors(flag: str) -> Iterator[None]:
     """Turn errors about the file that ``flag`` names into a ``FlagError`` for that flag."""
     try:
         yield

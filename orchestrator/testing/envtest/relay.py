@@ -25,55 +25,55 @@ from _socket import (
     socket,
 )
 
-NURSERY = "nursery"
+FORK_SERVER_SOCKET = "nursery"
 """The socket that starts an etcd. The socket ``etcd-PORT`` starts an API server on the etcd with this port."""
 BACKLOG = 128
-HEALTHY = b'HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 17\r\n\r\n{"health":"true"}'
+HEALTHY_RESPONSE = b'HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 17\r\n\r\n{"health":"true"}'
 REQUEST_BYTES = 4096
 POLL_SECONDS = 0.01
 ETCD_POLLS = 1000
 """How many times an API server polls for its etcd, which takes ten seconds in total."""
 
 
-def flag(arguments: list[str], name: str, default: str) -> str:
+def read_flag(arguments: list[str], name: str, default: str) -> str:
     """The value of ``--name=value`` or ``--name value``."""
-    for at, word in enumerate(arguments):
-        if word.startswith(f"--{name}="):
-            return word.partition("=")[2]
-        if word == f"--{name}" and at + 1 < len(arguments):
-            return arguments[at + 1]
+    for index, argument in enumerate(arguments):
+        if argument.startswith(f"--{name}="):
+            return argument.partition("=")[2]
+        if argument == f"--{name}" and index + 1 < len(arguments):
+            return arguments[index + 1]
     return default
 
 
-def address(url: str) -> tuple[str, int]:
+def parse_address(url: str) -> tuple[str, int]:
     """Host and port of the first of several URLs."""
     host, _, port = url.split(",")[0].partition("://")[2].rstrip("/").rpartition(":")
     return host.strip("[]"), int(port)
 
 
-def listen(host: str, port: int) -> socket:
-    made = socket(AF_INET6 if ":" in host else AF_INET, SOCK_STREAM)
-    made.setsockopt(SOL_SOCKET, SO_REUSEADDR, 1)
-    made.bind((host, port))
-    made.listen(BACKLOG)
-    return made
+def listen_tcp(host: str, port: int) -> socket:
+    listener = socket(AF_INET6 if ":" in host else AF_INET, SOCK_STREAM)
+    listener.setsockopt(SOL_SOCKET, SO_REUSEADDR, 1)
+    listener.bind((host, port))
+    listener.listen(BACKLOG)
+    return listener
 
 
 def listen_for_servers(port: int) -> socket:
     name = f"etcd-{port}"
     if os.path.exists(name):  # An etcd that was killed left this socket file behind.
         os.unlink(name)
-    made = socket(AF_UNIX, SOCK_STREAM)
-    made.bind(name)
-    made.listen(BACKLOG)
-    return made
+    listener = socket(AF_UNIX, SOCK_STREAM)
+    listener.bind(name)
+    listener.listen(BACKLOG)
+    return listener
 
 
-def ask(at: str, message: bytes, passed: list[int]) -> socket:
-    """Ask for a server, which gets the file descriptors ``passed``. Returns the connection to it."""
+def request_server(socket_path: str, message: bytes, descriptors: list[int]) -> socket:
+    """Ask for a server, which gets the file descriptors ``descriptors``. Returns the connection to it."""
     link = socket(AF_UNIX, SOCK_STREAM)
-    link.connect(at)
-    numbers = b"".join(number.to_bytes(4, sys.byteorder) for number in passed)
+    link.connect(socket_path)
+    numbers = b"".join(number.to_bytes(4, sys.byteorder) for number in descriptors)
     link.sendmsg([len(message).to_bytes(4, "big")], [(SOL_SOCKET, SCM_RIGHTS, numbers)])
     link.sendall(message)
     for number in (_signal.SIGTERM, _signal.SIGINT):
@@ -82,40 +82,40 @@ def ask(at: str, message: bytes, passed: list[int]) -> socket:
 
 
 def run_etcd(arguments: list[str], message: bytes) -> socket:
-    host, port = address(flag(arguments, "listen-client-urls", "http://localhost:2379"))
-    clients, servers = listen(host, port), listen_for_servers(port)
-    link = ask(NURSERY, message, [1, 2, servers.fileno()])
+    host, port = parse_address(read_flag(arguments, "listen-client-urls", "http://localhost:2379"))
+    clients, servers = listen_tcp(host, port), listen_for_servers(port)
+    link = request_server(FORK_SERVER_SOCKET, message, [1, 2, servers.fileno()])
     servers.close()
     while clients in (ready := select.select([link, clients], [], [])[0]):
         if link in ready:
             break
         client = socket(fileno=clients._accept()[0])  # type: ignore[attr-defined]
         client.recv(REQUEST_BYTES)
-        client.sendall(HEALTHY)
+        client.sendall(HEALTHY_RESPONSE)
         client.close()
     os.unlink(f"etcd-{port}")
     return link
 
 
 def run_apiserver(arguments: list[str], message: bytes) -> socket:
-    url = flag(arguments, "etcd-servers", "http://localhost:2379")
-    at = f"etcd-{address(url)[1]}"
+    url = read_flag(arguments, "etcd-servers", "http://localhost:2379")
+    socket_path = f"etcd-{parse_address(url)[1]}"
     for _ in range(ETCD_POLLS):
-        if os.path.exists(at):
+        if os.path.exists(socket_path):
             break
         select.select([], [], [], POLL_SECONDS)
     else:
         raise ValueError(f"no etcd of `podium test` answers at {url}")
-    secure = int(flag(arguments, "secure-port", "6443"))
-    listener = listen(flag(arguments, "bind-address", "127.0.0.1"), secure)
-    link = ask(at, message, [1, 2, listener.fileno()])
+    secure = int(read_flag(arguments, "secure-port", "6443"))
+    listener = listen_tcp(read_flag(arguments, "bind-address", "127.0.0.1"), secure)
+    link = request_server(socket_path, message, [1, 2, listener.fileno()])
     listener.close()
     return link
 
 
 def main(program: str, folder: str, arguments: list[str]) -> int:
     """Run ``program`` until it ends or a signal arrives. Returns its exit code."""
-    message = b"\0".join(os.fsencode(word) for word in (os.getcwd(), *arguments))
+    message = b"\0".join(os.fsencode(argument) for argument in (os.getcwd(), *arguments))
     os.chdir(folder)  # the path of a socket has at most 107 bytes
     try:
         link = (run_etcd if program == "etcd" else run_apiserver)(arguments, message)

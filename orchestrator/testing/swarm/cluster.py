@@ -10,12 +10,12 @@ from actors.clock import LoopClock
 from actors.remoting.security import Secret
 from actors.system import Tap
 from actors.testing.network import MemoryNetwork
-from orchestrator.composition.membership import Peering, system_name
+from orchestrator.composition.membership import PeerTransportConfig, format_system_name
 from orchestrator.embedding import faults
 from orchestrator.embedding.cluster import Cluster
 from orchestrator.embedding.disk import SimulatedDisk
 from orchestrator.embedding.faults import Fault
-from orchestrator.embedding.members import Seat
+from orchestrator.embedding.members import Membership
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
 from orchestrator.testing.swarm.scenario import NODE_CPU, Scenario, node_count
@@ -23,7 +23,7 @@ from orchestrator.testing.swarm.scenario import NODE_CPU, Scenario, node_count
 SECRET = Secret(b"the members of a swarm's cluster")
 TICK_SECONDS = 0.2
 """Length of a Raft tick. It is longer than in production, so that simulations have fewer events."""
-SEEDS = 8
+SEED_MULTIPLIER = 8
 """The multiplier that combines a scenario's seed, a member's number and its start count into one seed."""
 
 
@@ -32,9 +32,9 @@ class MemberCluster(Cluster):
 
     latency_seconds = 0.0
 
-    async def _start(self) -> None:
+    async def _start_components(self) -> None:
         self.node_factory.latency_seconds = self.latency_seconds
-        await super()._start()
+        await super()._start_components()
 
 
 class SwarmCluster:
@@ -54,7 +54,7 @@ class SwarmCluster:
         self._starting: set[asyncio.Task[None]] = set()
         self._isolated = 0
         self._contact = 0
-        self._ended: Counter[str] = Counter()
+        self._past_counts: Counter[str] = Counter()
         self.members: dict[int, Cluster] = {}
 
     async def __aenter__(self) -> SwarmCluster:
@@ -66,7 +66,7 @@ class SwarmCluster:
         for task in self._starting:
             task.cancel()
         await asyncio.gather(*self._starting, return_exceptions=True)
-        await asyncio.gather(*map(self._end, list(self.members)))
+        await asyncio.gather(*map(self._stop_member, list(self.members)))
 
     # The member that the user calls
 
@@ -89,7 +89,9 @@ class SwarmCluster:
         ]
 
     def runtimes(self) -> dict[str, SimulatedRuntime]:
-        return {name: held for member in self.members.values() for name, held in member.node_factory.simulated.items()}
+        return {
+            name: runtime for member in self.members.values() for name, runtime in member.node_factory.simulated.items()
+        }
 
     def logs(self) -> list[SimulatedDisk]:
         return list(self._disks.values())
@@ -101,43 +103,43 @@ class SwarmCluster:
 
     def counts(self) -> Counter[str]:
         """How often each fault was injected, and how often each of its effects occurred."""
-        return sum((member.counts for member in self.members.values()), self._ended)
+        return sum((member.counts for member in self.members.values()), self._past_counts)
 
     # Faults
 
-    async def do(self, fault: Fault) -> None:
+    async def inject_fault(self, fault: Fault) -> None:
         """Inject ``fault`` at the members whose nodes it names, or at all."""
         for member in list(self.members.values()):
-            if (one := _part(fault, member.node_names())) is not None:
-                await member.do(one)
+            if (member_fault := _restrict_to_nodes(fault, member.node_names())) is not None:
+                await member.do(member_fault)
 
     async def kill(self, number: int, path: str) -> None:
         if number in self.members:
             await self.members[number].do(faults.Kill(path))
 
-    async def ambush(self, number: int, path: str, user: str) -> None:
+    async def crash_after_write(self, number: int, path: str, user: str) -> None:
         await self.members[number].do(faults.Ambush(path, user))
 
     def is_complete(self) -> bool:
         """Whether all members run and are connected, so that one may fail."""
         return len(self.members) == len(self._numbers) and not self._isolated
 
-    async def lose(self, number: int) -> None:
+    async def power_off_member(self, number: int) -> None:
         """Cut the power of a member's machine and its nodes. Its disk is kept."""
-        self._isolate(number)
-        self._network.reset(system_name(number))
+        self._partition_member(number)
+        self._network.reset(format_system_name(number))
         member = self.members.pop(number)
         for runtime in member.node_factory.simulated.values():
             runtime.power_off()
-        self._ended += member.counts
-        self._ended["member lost"] += 1
+        self._past_counts += member.counts
+        self._past_counts["member lost"] += 1
         await member.__aexit__(None, None, None)
         self._restore_links()
 
     def isolate(self, number: int) -> None:
         """Disconnect a member from the others."""
-        self._isolate(number)
-        self._ended["member severed"] += 1
+        self._partition_member(number)
+        self._past_counts["member severed"] += 1
 
     def reconnect(self) -> None:
         """Reconnect all members, and restart those without power."""
@@ -150,14 +152,14 @@ class SwarmCluster:
                 self._starting.add(task)
                 task.add_done_callback(self._starting.discard)
 
-    async def all_started(self) -> None:
+    async def wait_until_started(self) -> None:
         """Wait until all restarted members run."""
         await asyncio.gather(*self._starting)
 
-    def _isolate(self, number: int) -> None:
+    def _partition_member(self, number: int) -> None:
         self._isolated = number
-        others = [system_name(other) for other in self._numbers if other != number]
-        self._network.partition([system_name(number)], others)
+        others = [format_system_name(other) for other in self._numbers if other != number]
+        self._network.partition([format_system_name(number)], others)
 
     def _restore_links(self) -> None:
         self._isolated = 0
@@ -166,9 +168,9 @@ class SwarmCluster:
     async def _start_member(self, number: int) -> None:
         start = self._starts[number]
         self._starts[number] += 1
-        seed = (self._scenario.seed * SEEDS + number) * SEEDS + start
+        seed = (self._scenario.seed * SEED_MULTIPLIER + number) * SEED_MULTIPLIER + start
         nodes = node_count(self._scenario.nodes, len(self._numbers), number)
-        seat = self._seat(number)
+        seat = self._build_seat(number)
         member = MemberCluster(nodes, cpu=NODE_CPU, tap=self._tap, seat=seat, seed=seed if number else None)
         member.latency_seconds = self._scenario.latency_seconds
         await member.__aenter__()
@@ -179,23 +181,23 @@ class SwarmCluster:
         )
         self.members[number] = member
 
-    def _seat(self, number: int) -> Seat:
+    def _build_seat(self, number: int) -> Membership:
         if not number:
-            return Seat(disk=self._disks[0])
-        members = {each: f"tcp://{system_name(each)}:1" for each in self._numbers}
-        peering = Peering(self._network.host(system_name(number)), SECRET, TICK_SECONDS)
-        return Seat(number, members, peering, self._disks[number])
+            return Membership(disk=self._disks[0])
+        members = {member_number: f"tcp://{format_system_name(member_number)}:1" for member_number in self._numbers}
+        peering = PeerTransportConfig(self._network.host(format_system_name(number)), SECRET, TICK_SECONDS)
+        return Membership(number, members, peering, self._disks[number])
 
-    async def _end(self, number: int) -> None:
+    async def _stop_member(self, number: int) -> None:
         await self.members[number].__aexit__(None, None, None)
 
 
-def _part(fault: Fault, here: list[str]) -> Fault | None:
-    """The part of ``fault`` that concerns the nodes ``here``."""
+def _restrict_to_nodes(fault: Fault, node_names: list[str]) -> Fault | None:
+    """The part of ``fault`` that concerns the nodes ``node_names``."""
     match fault:
         case faults.PowerOff(node=name) | faults.PowerOn(node=name) | faults.ClockSkew(node=name):
-            return fault if name in here else None
+            return fault if name in node_names else None
         case faults.Partition(nodes=names):
-            mine = tuple(name for name in names if name in here)
-            return faults.Partition(mine) if mine else None
+            local_names = tuple(name for name in names if name in node_names)
+            return faults.Partition(local_names) if local_names else None
     return fault

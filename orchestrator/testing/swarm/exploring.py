@@ -12,8 +12,8 @@ from multiprocessing import get_context
 
 import structlog
 
-from orchestrator.testing.swarm.scenario import describe, draw
-from orchestrator.testing.swarm.simulation import Result, simulate
+from orchestrator.testing.swarm.scenario import describe_step, draw_scenario
+from orchestrator.testing.swarm.simulation import SeedResult, simulate
 
 PROGRESS_SECONDS = 30.0
 CHUNK_SEEDS = 4
@@ -23,7 +23,7 @@ COLLECT_SEEDS = 8
 collecting while a cluster runs would take a fifth of the time."""
 
 
-class Tally:
+class SeedTally:
     """The results of many seeds, added up."""
 
     def __init__(self) -> None:
@@ -32,7 +32,7 @@ class Tally:
         self.faults: Counter[str] = Counter()
         self.witnessed: Counter[str] = Counter()
 
-    def add(self, result: Result) -> None:
+    def add(self, result: SeedResult) -> None:
         self.seeds += 1
         if result.violations:
             self.failed.append(result.seed)
@@ -40,15 +40,17 @@ class Tally:
         self.witnessed.update(result.witnessed)
 
     def __str__(self) -> str:
-        lines = [f"{name}: {_counted(counts)}" for name, counts in (("faults", self.faults), ("seen", self.witnessed))]
+        lines = [
+            f"{name}: {_format_counts(counts)}" for name, counts in (("faults", self.faults), ("seen", self.witnessed))
+        ]
         return "\n".join([*lines, f"{self.seeds - len(self.failed)} passed, {len(self.failed)} failed"])
 
 
-def _counted(counts: Counter[str]) -> str:
+def _format_counts(counts: Counter[str]) -> str:
     return ", ".join(f"{name} {count}" for name, count in sorted(counts.items()))
 
 
-FAULTS = (
+REQUIRED_FAULTS = (
     *("Ambush", "ClockSkew", "Compact", "CutWatches", "Delay", "Drop", "FailPull", "Falter", "Heal", "Kill", "Lag"),
     *("Late", "Partition", "PowerOff", "PowerOn", "SlowDisk", "control planes: 3", "member lost", "member severed"),
     *("answer lost", "append slowed", "frame late", "history lost", "request delayed", "request lost", "start failed"),
@@ -56,68 +58,68 @@ FAULTS = (
 )
 """Faults and effects that every long run must include. A fault that never took effect proves nothing."""
 MANY_SEEDS = 500
-"""After this many seeds even the rarest entry of ``FAULTS`` should have occurred."""
+"""After this many seeds even the rarest entry of ``REQUIRED_FAULTS`` should have occurred."""
 
 
-def missing(tally: Tally) -> list[str]:
+def list_unseen_faults(tally: SeedTally) -> list[str]:
     """Faults and effects that never occurred in a long run."""
     if tally.seeds < MANY_SEEDS:
         return []
-    return [name for name in FAULTS if not tally.faults[name]] + [
+    return [name for name in REQUIRED_FAULTS if not tally.faults[name]] + [
         name for name in ("pull failed",) if not tally.witnessed[name]
     ]
 
 
-def explore(
+def explore_seeds(
     first: int,
     count: int,
-    tally: Tally,
+    tally: SeedTally,
     *,
     replay: str,
     jobs: int = 1,
-    say: Callable[[str], None] = print,
-    each: Callable[[Result], bool] = lambda result: not result.violations,
+    report: Callable[[str], None] = print,
+    on_result: Callable[[SeedResult], bool] = lambda result: not result.violations,
 ) -> int:
     """Run ``count`` seeds from ``first`` on and return the exit code. ``replay`` is a command with ``{seed}`` in it.
 
-    Each result is added to ``tally`` in order and passed to ``each``, which returns whether to continue.
+    Each result is added to ``tally`` in order and passed to ``on_result``, which returns whether to continue.
     """
-    began = said = time.monotonic()
+    began = last_report = time.monotonic()
     before = tally.seeds
-    for result in _results(range(first, first + count), jobs):
+    for result in _run_seeds(range(first, first + count), jobs):
         tally.add(result)
         if result.violations:
-            say(f"seed {result.seed}: {result.violations[0]}")
-            for more in result.violations[1:]:
-                say(f"  also: {more}")
-            say(f"replay: {replay.format(seed=result.seed)}")
-        if not each(result):
+            report(f"seed {result.seed}: {result.violations[0]}")
+            for violation in result.violations[1:]:
+                report(f"  also: {violation}")
+            report(f"replay: {replay.format(seed=result.seed)}")
+        if not on_result(result):
             return 1
-        if time.monotonic() - said > PROGRESS_SECONDS:
-            said = time.monotonic()
+        if time.monotonic() - last_report > PROGRESS_SECONDS:
+            last_report = time.monotonic()
             done = tally.seeds - before
-            say(f"{done} of {count} seeds, {done / (said - began):.1f} a second")
-    unseen = missing(tally)
+            report(f"{done} of {count} seeds, {done / (last_report - began):.1f} a second")
+    unseen = list_unseen_faults(tally)
     if unseen:
-        say(f"never happened: {', '.join(unseen)}")
-    say(str(tally))
+        report(f"never happened: {', '.join(unseen)}")
+    report(str(tally))
     return 1 if tally.failed or unseen else 0
 
 
-def _results(seeds: range, jobs: int) -> Iterator[Result]:
+def _run_seeds(seeds: range, jobs: int) -> Iterator[SeedResult]:
     """The result of each seed, in order, computed in ``jobs`` processes."""
     if jobs <= 1:
-        prepare()
-        yield from map(_simulate, seeds)
+        prepare_process()
+        yield from map(_simulate_without_gc, seeds)
         return
-    with ProcessPoolExecutor(jobs, get_context("spawn"), initializer=prepare) as pool:
+    with ProcessPoolExecutor(jobs, get_context("spawn"), initializer=prepare_process) as pool:
         try:
-            yield from pool.map(_simulate, seeds, chunksize=CHUNK_SEEDS)
+            yield from pool.map(_simulate_without_gc, seeds, chunksize=CHUNK_SEEDS)
         finally:
             pool.shutdown(cancel_futures=True)
 
 
-def _simulate(seed: int) -> Result:
+def _simulate_without_gc(seed: int) -> SeedResult:
     gc.disable()
     try:
         return simulate(seed)
@@ -127,21 +129,21 @@ def _simulate(seed: int) -> Result:
             gc.collect()
 
 
-def prepare() -> None:
+def prepare_process() -> None:
     """Prepare a process: hide the log lines of intended crashes, and never examine the imported modules for garbage."""
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.CRITICAL))
     gc.collect()
     gc.freeze()
 
 
-def print_scenario(seed: int, say: Callable[[str], None] = print) -> None:
+def print_scenario(seed: int, report: Callable[[str], None] = print) -> None:
     """Print the scenario of a seed."""
-    scenario = draw(seed)
-    say(
+    scenario = draw_scenario(seed)
+    report(
         f"seed {seed}: {scenario.members} control planes, {scenario.nodes} nodes, containers start in "
         f"{scenario.start_seconds:g} s, runtime latency {scenario.latency_seconds:g} s, tight quota: {scenario.tight}"
     )
-    for one in scenario.workloads:
-        say(f"  {one!r}")
+    for workload in scenario.workloads:
+        report(f"  {workload!r}")
     for step in scenario.steps:
-        say(f"  {describe(step)}")
+        report(f"  {describe_step(step)}")

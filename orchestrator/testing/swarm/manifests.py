@@ -5,68 +5,68 @@ from __future__ import annotations
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.testing.swarm.scenario import TIGHT_PODS, Workload
+from orchestrator.testing.swarm.scenario import TIGHT_PODS, ScenarioWorkload
 
-TIGHT = "tight"
-CROWDED = "crowded"
+TIGHT_NAMESPACE = "tight"
+CROWDED_NAMESPACE = "crowded"
 HOST_PORT = 8080
 TIGHT_REPLICAS = TIGHT_PODS + 3
 
 
-def workload(one: Workload) -> list[Object]:
+def build_workload_manifests(workload: ScenarioWorkload) -> list[Object]:
     """The workload, and a Service unless it is a Job."""
-    made = _object(one)
-    return [made] if one.kind == "Job" else [service(one.name), made]
+    manifest = _build_workload_object(workload)
+    return [manifest] if workload.kind == "Job" else [build_service(workload.name), manifest]
 
 
-def _object(one: Workload) -> Object:
-    labels = {"app": one.name}
-    template: dict[str, Any] = {"metadata": {"labels": labels}, "spec": {"containers": [_container(one)]}}
+def _build_workload_object(workload: ScenarioWorkload) -> Object:
+    labels = {"app": workload.name}
+    template: dict[str, Any] = {"metadata": {"labels": labels}, "spec": {"containers": [_build_container(workload)]}}
     spec: dict[str, Any] = {"selector": {"matchLabels": labels}, "template": template}
-    if one.kind == "Job":
+    if workload.kind == "Job":
         template["spec"]["restartPolicy"] = "Never"
-        spec = {"completions": one.replicas, "parallelism": 2, "backoffLimit": 1000, "template": template}
-        return {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": one.name}, "spec": spec}
-    if one.kind != "DaemonSet":
-        spec["replicas"] = one.replicas
-    if one.kind == "StatefulSet":
-        spec["serviceName"] = one.name
-    return {"apiVersion": "apps/v1", "kind": one.kind, "metadata": {"name": one.name}, "spec": spec}
+        spec = {"completions": workload.replicas, "parallelism": 2, "backoffLimit": 1000, "template": template}
+        return {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": workload.name}, "spec": spec}
+    if workload.kind != "DaemonSet":
+        spec["replicas"] = workload.replicas
+    if workload.kind == "StatefulSet":
+        spec["serviceName"] = workload.name
+    return {"apiVersion": "apps/v1", "kind": workload.kind, "metadata": {"name": workload.name}, "spec": spec}
 
 
-def _container(one: Workload) -> Object:
+def _build_container(workload: ScenarioWorkload) -> Object:
     container: dict[str, Any] = {
         "name": "main",
-        "image": f"app:{one.version}",
-        "resources": {"requests": {"cpu": f"{one.cpu_millis}m"}},
+        "image": f"app:{workload.version}",
+        "resources": {"requests": {"cpu": f"{workload.cpu_millis}m"}},
     }
-    if one.probe:
+    if workload.probe:
         container["readinessProbe"] = {"httpGet": {"port": 80}, "periodSeconds": 1}
     return container
 
 
-def service(name: str) -> Object:
+def build_service(name: str) -> Object:
     spec = {"selector": {"app": name}, "ports": [{"port": 80}]}
     return {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": spec}
 
 
-def crowded(nodes: int) -> list[Object]:
+def build_crowded_manifests(nodes: int) -> list[Object]:
     """A Deployment with a host port and two pods more than there are nodes: two pods stay pending."""
-    wants = _object(Workload("Deployment", "porter", nodes + 2))
-    wants["metadata"]["namespace"] = CROWDED
-    container = wants["spec"]["template"]["spec"]["containers"][0]
+    deployment = _build_workload_object(ScenarioWorkload("Deployment", "porter", nodes + 2))
+    deployment["metadata"]["namespace"] = CROWDED_NAMESPACE
+    container = deployment["spec"]["template"]["spec"]["containers"][0]
     container["ports"] = [{"containerPort": 80, "hostPort": HOST_PORT}]
-    return [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": CROWDED}}, wants]
+    return [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": CROWDED_NAMESPACE}}, deployment]
 
 
-def tight() -> list[Object]:
+def build_tight_manifests() -> list[Object]:
     """A Deployment that wants more pods than the quota of its namespace allows."""
     quota = {
         "apiVersion": "v1",
         "kind": "ResourceQuota",
-        "metadata": {"name": "few", "namespace": TIGHT},
+        "metadata": {"name": "few", "namespace": TIGHT_NAMESPACE},
         "spec": {"hard": {"pods": str(TIGHT_PODS)}},
     }
-    wants = _object(Workload("Deployment", "greedy", TIGHT_REPLICAS))
-    wants["metadata"]["namespace"] = TIGHT
-    return [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": TIGHT}}, quota, wants]
+    deployment = _build_workload_object(ScenarioWorkload("Deployment", "greedy", TIGHT_REPLICAS))
+    deployment["metadata"]["namespace"] = TIGHT_NAMESPACE
+    return [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": TIGHT_NAMESPACE}}, quota, deployment]

@@ -10,20 +10,29 @@ from typing import Any
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apimachinery.timestamps import parse_time
-from orchestrator.testing.swarm.log import Change, cause_of
+from orchestrator.testing.swarm.log import LoggedChange, decode_cause
 
-ENDED = ("Succeeded", "Failed")
-WITNESSED = ("endpointslices", "replicasets", "resourcequotas", "statefulsets", "jobs", "daemonsets", "nodes", "leases")
+TERMINAL_PHASES = ("Succeeded", "Failed")
+COUNTED_RESOURCES = (
+    "endpointslices",
+    "replicasets",
+    "resourcequotas",
+    "statefulsets",
+    "jobs",
+    "daemonsets",
+    "nodes",
+    "leases",
+)
 LAG_SECONDS = 120.0
 """The maximum age of the cached state on which a controller acts, if all faults occur at the same time."""
 
-Observer = Callable[[Sequence[Change]], Iterator[str]]
+Observer = Callable[[Sequence[LoggedChange]], Iterator[str]]
 
 
-def revision_order(changes: Sequence[Change]) -> Iterator[str]:
+def check_revision_order(changes: Sequence[LoggedChange]) -> Iterator[str]:
     """Revisions increase, and the versions of a key have no gaps."""
     last = 0
-    standing: dict[str, tuple[int, int]] = {}
+    current: dict[str, tuple[int, int]] = {}
     for change in changes:
         value = change.record.value
         if change.revision < last:
@@ -31,16 +40,16 @@ def revision_order(changes: Sequence[Change]) -> Iterator[str]:
         last = change.revision
         if value.mod_revision != change.revision:
             yield f"revision order: {change.key} says {value.mod_revision} at revision {change.revision}"
-        before = standing.pop(change.key, None)
+        before = current.pop(change.key, None)
         if change.deleted:
             continue
         expected = 1 if before is None else before[1] + 1
         if value.version != expected:
             yield f"revision order: {change.key} has version {value.version} after {expected - 1}"
-        standing[change.key] = (change.revision, value.version)
+        current[change.key] = (change.revision, value.version)
 
 
-def quota_kept(changes: Sequence[Change]) -> Iterator[str]:
+def check_pod_quota(changes: Sequence[LoggedChange]) -> Iterator[str]:
     """No pod is created in a namespace that has as many pods as its quota allows."""
     hard: dict[str, int] = {}
     pods: dict[str, dict[str, bool]] = {}
@@ -52,15 +61,18 @@ def quota_kept(changes: Sequence[Change]) -> Iterator[str]:
             elif "pods" in limits:
                 hard[change.namespace] = int(limits["pods"])
         elif change.resource == "pods":
-            held = pods.setdefault(change.namespace, {})
-            held.pop(change.key, None)
-            if not change.deleted and _phase(change.object()) not in ENDED:
-                held[change.key] = True
-            if change.created and len(held) > hard.get(change.namespace, len(held)):
-                yield f"quota exceeded: {len(held)} pods in {change.namespace}, its quota is {hard[change.namespace]}"
+            active_pods = pods.setdefault(change.namespace, {})
+            active_pods.pop(change.key, None)
+            if not change.deleted and _pod_phase(change.object()) not in TERMINAL_PHASES:
+                active_pods[change.key] = True
+            if change.created and len(active_pods) > hard.get(change.namespace, len(active_pods)):
+                yield (
+                    f"quota exceeded: {len(active_pods)} pods in {change.namespace}, "
+                    f"its quota is {hard[change.namespace]}"
+                )
 
 
-def owners_known(changes: Sequence[Change]) -> Iterator[str]:
+def check_owner_references(changes: Sequence[LoggedChange]) -> Iterator[str]:
     """An owner exists before what it owns; an object has at most one controller; no object outlives all its owners."""
     living: dict[str, str] = {}
     known: set[str] = set()
@@ -75,19 +87,19 @@ def owners_known(changes: Sequence[Change]) -> Iterator[str]:
         living[uid] = change.key
         known.add(uid)
         references = meta.get("ownerReferences") or []
-        owned[change.key] = [held["uid"] for held in references]
-        controllers = [held for held in references if held.get("controller")]
+        owned[change.key] = [reference["uid"] for reference in references]
+        controllers = [reference for reference in references if reference.get("controller")]
         if len(controllers) > 1:
             yield f"owner rules: {change.key} has {len(controllers)} controllers at revision {change.revision}"
-        for held in references if change.created else ():
-            if held["uid"] not in known:
-                yield f"owner rules: {change.key} was made for {held['kind']} {held['name']}, which never was"
+        for reference in references if change.created else ():
+            if reference["uid"] not in known:
+                yield f"owner rules: {change.key} was made for {reference['kind']} {reference['name']}, which never was"
     for key, uids in owned.items():
         if uids and not any(uid in living for uid in uids):
             yield f"owner rules: {key} outlived all its owners"
 
 
-def host_ports_free(changes: Sequence[Change]) -> Iterator[str]:
+def check_host_ports(changes: Sequence[LoggedChange]) -> Iterator[str]:
     """No two active pods use the same host port on the same node."""
     taken: dict[str, set[tuple[str, int]]] = {}
     for change in changes:
@@ -96,21 +108,21 @@ def host_ports_free(changes: Sequence[Change]) -> Iterator[str]:
         pod = change.object()
         before = taken.pop(change.key, set())
         node = pod["spec"].get("nodeName")
-        if change.deleted or not node or _phase(pod) in ENDED:
+        if change.deleted or not node or _pod_phase(pod) in TERMINAL_PHASES:
             continue
         ports = {
-            (node, held["hostPort"])
-            for one in pod["spec"]["containers"]
-            for held in one.get("ports") or ()
-            if "hostPort" in held
+            (node, port["hostPort"])
+            for container in pod["spec"]["containers"]
+            for port in container.get("ports") or ()
+            if "hostPort" in port
         }
-        for place in sorted(ports - before):
-            if any(place in others for others in taken.values()):
-                yield f"host port: {change.key} was bound to {place[0]}, where port {place[1]} is taken"
+        for node_port in sorted(ports - before):
+            if any(node_port in others for others in taken.values()):
+                yield f"host port: {change.key} was bound to {node_port[0]}, where port {node_port[1]} is taken"
         taken[change.key] = ports
 
 
-def placement_sound(changes: Sequence[Change]) -> Iterator[str]:
+def check_placement(changes: Sequence[LoggedChange]) -> Iterator[str]:
     """A pod is bound once, to an existing node with enough free CPU and without a taint that it does not tolerate."""
     nodes: dict[str, Object] = {}
     bound: dict[str, tuple[str, int]] = {}
@@ -124,35 +136,39 @@ def placement_sound(changes: Sequence[Change]) -> Iterator[str]:
         pod = change.object()
         before = bound.pop(change.key, None)
         node = pod["spec"].get("nodeName")
-        if change.deleted or not node or _phase(pod) in ENDED:
+        if change.deleted or not node or _pod_phase(pod) in TERMINAL_PHASES:
             continue
         bound[change.key] = (node, _cpu_millis(pod))
         if before is not None and before[0] == node:
             continue
         if before is not None and not change.created:
             yield f"placement: {change.key} moved from {before[0]} to {node}"
-        yield from _room(change, node, nodes, bound, pod)
+        yield from _check_binding(change, node, nodes, bound, pod)
 
 
-def _room(
-    change: Change, node: str, nodes: dict[str, Object], bound: dict[str, tuple[str, int]], pod: Object
+def _check_binding(
+    change: LoggedChange, node: str, nodes: dict[str, Object], bound: dict[str, tuple[str, int]], pod: Object
 ) -> Iterator[str]:
     if node not in nodes:
         yield f"placement: {change.key} was bound to {node}, which is not there"
         return
-    room = Quantity.parse(nodes[node]["status"]["allocatable"]["cpu"]).milli()
-    used = sum(cpu for place, cpu in bound.values() if place == node)
-    if used > room:
-        yield f"placement: {node} has {room}m of cpu, {change.key} makes it {used}m"
+    allocatable = Quantity.parse(nodes[node]["status"]["allocatable"]["cpu"]).milli()
+    used = sum(cpu for bound_node, cpu in bound.values() if bound_node == node)
+    if used > allocatable:
+        yield f"placement: {node} has {allocatable}m of cpu, {change.key} makes it {used}m"
     if any(owner["kind"] == "DaemonSet" for owner in pod["metadata"].get("ownerReferences") or ()):
         return
     for taint in nodes[node].get("spec", {}).get("taints") or ():
         added = taint.get("timeAdded")
-        if taint["effect"] in ("NoSchedule", "NoExecute") and added is not None and _age(change, added) > LAG_SECONDS:
+        if (
+            taint["effect"] in ("NoSchedule", "NoExecute")
+            and added is not None
+            and _seconds_since(change, added) > LAG_SECONDS
+        ):
             yield f"placement: {change.key} was bound to {node}, which has had the taint {taint['key']} for long"
 
 
-def ordinals_in_order(changes: Sequence[Change]) -> Iterator[str]:
+def check_ordinal_order(changes: Sequence[LoggedChange]) -> Iterator[str]:
     """A pod of a StatefulSet is created only after its predecessor has been ready once."""
     ready: set[str] = set()
     for change in changes:
@@ -170,7 +186,7 @@ def ordinals_in_order(changes: Sequence[Change]) -> Iterator[str]:
             yield f"ordinals: {change.key} was made before {before} was ever ready"
 
 
-def surge_bounded(changes: Sequence[Change]) -> Iterator[str]:
+def check_surge(changes: Sequence[LoggedChange]) -> Iterator[str]:
     """The ReplicaSets of a Deployment never want more pods than its replicas and its surge (25 %, rounded up)."""
     wanted: dict[str, list[tuple[float, int]]] = {}
     sets: dict[str, dict[str, int]] = {}
@@ -180,23 +196,30 @@ def surge_bounded(changes: Sequence[Change]) -> Iterator[str]:
             wanted.setdefault(obj["metadata"]["uid"], []).append((change.at, obj["spec"]["replicas"]))
         if change.resource != "replicasets":
             continue
-        owner = next((held["uid"] for held in obj["metadata"].get("ownerReferences") or ()), None)
+        owner = next((reference["uid"] for reference in obj["metadata"].get("ownerReferences") or ()), None)
         if owner not in wanted:
             continue
-        held = sets.setdefault(owner, {})
-        before = held.pop(change.key, 0)
+        replicas_by_set = sets.setdefault(owner, {})
+        before = replicas_by_set.pop(change.key, 0)
         if change.deleted:
             continue
-        held[change.key] = obj["spec"]["replicas"]
-        known = wanted[owner]
-        recent = [number for at, number in known if at > change.at - LAG_SECONDS] + [known[-1][1]]
-        earlier = [number for at, number in known if at <= change.at - LAG_SECONDS][-1:]
-        most = max(recent + earlier)
-        if held[change.key] > before and sum(held.values()) > most + math.ceil(most / 4):
-            yield f"surge: {change.key} makes {sum(held.values())} replicas, its Deployment wants {most}"
+        replicas_by_set[change.key] = obj["spec"]["replicas"]
+        replica_history = wanted[owner]
+        recent = [number for timestamp, number in replica_history if timestamp > change.at - LAG_SECONDS] + [
+            replica_history[-1][1]
+        ]
+        earlier = [number for timestamp, number in replica_history if timestamp <= change.at - LAG_SECONDS][-1:]
+        max_replicas = max(recent + earlier)
+        if replicas_by_set[change.key] > before and sum(replicas_by_set.values()) > max_replicas + math.ceil(
+            max_replicas / 4
+        ):
+            yield (
+                f"surge: {change.key} makes {sum(replicas_by_set.values())} replicas, "
+                f"its Deployment wants {max_replicas}"
+            )
 
 
-def endpoints_ready(changes: Sequence[Change]) -> Iterator[str]:
+def check_ready_endpoints(changes: Sequence[LoggedChange]) -> Iterator[str]:
     """No EndpointSlice lists a pod as ready long after it has become unready or was deleted."""
     unready: dict[str, float] = {}
     listed: dict[str, dict[str, str]] = {}
@@ -218,15 +241,15 @@ def endpoints_ready(changes: Sequence[Change]) -> Iterator[str]:
                     unready[uid] = math.inf
 
 
-def _ready_targets(held: Object) -> dict[str, str]:
+def _ready_targets(endpoint_slice: Object) -> dict[str, str]:
     return {
         endpoint["targetRef"]["uid"]: endpoint["targetRef"]["name"]
-        for endpoint in held.get("endpoints") or ()
+        for endpoint in endpoint_slice.get("endpoints") or ()
         if endpoint["conditions"].get("ready") and "targetRef" in endpoint
     }
 
 
-def names_unique_in_log(changes: Sequence[Change]) -> Iterator[str]:
+def check_unique_uids(changes: Sequence[LoggedChange]) -> Iterator[str]:
     """Each new pod has a new uid."""
     seen: set[str] = set()
     for change in changes:
@@ -239,22 +262,22 @@ def names_unique_in_log(changes: Sequence[Change]) -> Iterator[str]:
         seen.add(uid)
 
 
-def collected_rightly(changes: Sequence[Change]) -> Iterator[str]:
+def check_garbage_collection(changes: Sequence[LoggedChange]) -> Iterator[str]:
     """The garbage collector deletes an object only when it has no owner left that is to stay."""
-    solid: dict[str, bool] = {}
+    is_staying: dict[str, bool] = {}
     marked: dict[str, bool] = {}
     for change in changes:
         meta = change.object()["metadata"]
-        doomed = change.deleted or "deletionTimestamp" in meta
-        if doomed and not marked.get(meta["uid"]) and cause_of(change).actor.endswith("/garbage-collector"):
+        is_deleting = change.deleted or "deletionTimestamp" in meta
+        if is_deleting and not marked.get(meta["uid"]) and decode_cause(change).actor.endswith("/garbage-collector"):
             for owner in meta.get("ownerReferences") or ():
-                if solid.get(owner["uid"]):
+                if is_staying.get(owner["uid"]):
                     yield f"garbage: {change.key} was collected, its owner {owner['kind']} {owner['name']} is there"
-        marked[meta["uid"]] = doomed
-        solid[meta["uid"]] = not change.deleted and "foregroundDeletion" not in (meta.get("finalizers") or ())
+        marked[meta["uid"]] = is_deleting
+        is_staying[meta["uid"]] = not change.deleted and "foregroundDeletion" not in (meta.get("finalizers") or ())
 
 
-def foreground_waited(changes: Sequence[Change], lag: float) -> Iterator[str]:
+def check_foreground_deletion(changes: Sequence[LoggedChange], lag: float) -> Iterator[str]:
     """An owner that is deleted in the foreground disappears after everything that blocks its deletion."""
     blocking: dict[str, dict[str, float]] = {}
     since: dict[str, float] = {}
@@ -263,20 +286,20 @@ def foreground_waited(changes: Sequence[Change], lag: float) -> Iterator[str]:
         meta = change.object()["metadata"]
         uid = meta["uid"]
         since.setdefault(uid, change.at)
-        for held in meta.get("ownerReferences") or ():
-            if held.get("blockOwnerDeletion"):
-                blocking.setdefault(held["uid"], {})[change.key] = since[uid]
+        for reference in meta.get("ownerReferences") or ():
+            if reference.get("blockOwnerDeletion"):
+                blocking.setdefault(reference["uid"], {})[change.key] = since[uid]
             if change.deleted:
-                blocking.get(held["uid"], {}).pop(change.key, None)
+                blocking.get(reference["uid"], {}).pop(change.key, None)
         if "foregroundDeletion" in (meta.get("finalizers") or ()):
             foreground.add(uid)
         if change.deleted and uid in foreground:
-            for key, at in blocking.get(uid, {}).items():
-                if change.at - at > lag:
+            for key, created_at in blocking.get(uid, {}).items():
+                if change.at - created_at > lag:
                     yield f"foreground: {change.key} is gone before {key}"
 
 
-def ordinals_settled(changes: Sequence[Change], lag: float) -> Iterator[str]:
+def check_predecessor_ready(changes: Sequence[LoggedChange], lag: float) -> Iterator[str]:
     """A pod of a StatefulSet is created only while its predecessor is ready."""
     unready: dict[str, float] = {}
     for change in changes:
@@ -287,7 +310,7 @@ def ordinals_settled(changes: Sequence[Change], lag: float) -> Iterator[str]:
             unready.pop(change.key, None)
         else:
             unready.setdefault(change.key, change.at)
-        if not change.created or not _owned_by(pod, "StatefulSet"):
+        if not change.created or not _is_owned_by(pod, "StatefulSet"):
             continue
         base, _, ordinal = change.key.rpartition("-")
         since = unready.get(f"{base}-{int(ordinal) - 1}", change.at)
@@ -295,7 +318,7 @@ def ordinals_settled(changes: Sequence[Change], lag: float) -> Iterator[str]:
             yield f"ordinals: {change.key} was made, the one before it has not been ready for {change.at - since:.0f} s"
 
 
-def replicas_bounded(changes: Sequence[Change], lag: float) -> Iterator[str]:
+def check_replica_bound(changes: Sequence[LoggedChange], lag: float) -> Iterator[str]:
     """A ReplicaSet never has more pods than it wanted within the last ``lag`` seconds. Not checked if writes were
     applied after their caller had given up."""
     wanted: dict[str, list[tuple[float, int]]] = {}
@@ -307,72 +330,82 @@ def replicas_bounded(changes: Sequence[Change], lag: float) -> Iterator[str]:
             wanted.setdefault(meta["uid"], []).append((change.at, obj["spec"]["replicas"]))
         if change.resource != "pods":
             continue
-        owner = next((held["uid"] for held in meta.get("ownerReferences") or () if held["kind"] == "ReplicaSet"), "")
-        held = pods.setdefault(owner, set())
-        held.discard(change.key)
-        if not owner or change.deleted or "deletionTimestamp" in meta or _phase(obj) in ENDED:
+        owner = next(
+            (reference["uid"] for reference in meta.get("ownerReferences") or () if reference["kind"] == "ReplicaSet"),
+            "",
+        )
+        owned_pods = pods.setdefault(owner, set())
+        owned_pods.discard(change.key)
+        if not owner or change.deleted or "deletionTimestamp" in meta or _pod_phase(obj) in TERMINAL_PHASES:
             continue
-        held.add(change.key)
-        if change.created and len(held) > (most := _most(wanted.get(owner, []), change.at, lag)):
-            yield f"replicas: {change.key} makes {len(held)} pods, its ReplicaSet wants {most}"
+        owned_pods.add(change.key)
+        if change.created and len(owned_pods) > (
+            max_replicas := _max_recent_replicas(wanted.get(owner, []), change.at, lag)
+        ):
+            yield f"replicas: {change.key} makes {len(owned_pods)} pods, its ReplicaSet wants {max_replicas}"
 
 
-def _most(known: Sequence[tuple[float, int]], now: float, lag: float) -> int:
+def _max_recent_replicas(replica_history: Sequence[tuple[float, int]], now: float, lag: float) -> int:
     """The highest desired number of replicas within the last ``lag`` seconds."""
-    recent = [number for at, number in known if at > now - lag]
-    earlier = [number for at, number in known if at <= now - lag][-1:]
+    recent = [number for timestamp, number in replica_history if timestamp > now - lag]
+    earlier = [number for timestamp, number in replica_history if timestamp <= now - lag][-1:]
     return max(recent + earlier, default=0)
 
 
-def _owned_by(pod: Object, kind: str) -> bool:
+def _is_owned_by(pod: Object, kind: str) -> bool:
     return any(owner["kind"] == kind for owner in pod["metadata"].get("ownerReferences") or ())
 
 
 OBSERVERS: tuple[Observer, ...] = (
-    revision_order,
-    quota_kept,
-    owners_known,
-    placement_sound,
-    host_ports_free,
-    ordinals_in_order,
-    surge_bounded,
-    endpoints_ready,
-    names_unique_in_log,
-    collected_rightly,
+    check_revision_order,
+    check_pod_quota,
+    check_owner_references,
+    check_placement,
+    check_host_ports,
+    check_ordinal_order,
+    check_surge,
+    check_ready_endpoints,
+    check_unique_uids,
+    check_garbage_collection,
 )
-BOUNDED: tuple[Callable[[Sequence[Change], float], Iterator[str]], ...] = (foreground_waited, ordinals_settled)
+LAG_AWARE_OBSERVERS: tuple[Callable[[Sequence[LoggedChange], float], Iterator[str]], ...] = (
+    check_foreground_deletion,
+    check_predecessor_ready,
+)
 """Observers with a second argument: the maximum age in seconds of the state on which controllers may act."""
 
 
-def witnessed(changes: Sequence[Change]) -> Counter[str]:
+def count_checked_objects(changes: Sequence[LoggedChange]) -> Counter[str]:
     """How many objects and events of each kind the observers could check."""
-    found: Counter[str] = Counter(changes=len(changes))
+    counts: Counter[str] = Counter(changes=len(changes))
     for change in changes:
         if change.deleted:
             continue
         if change.resource == "pods":
-            found["pods made"] += change.created
-            for held in (change.object().get("status") or {}).get("containerStatuses") or ():
-                reason = ((held.get("state") or {}).get("waiting") or {}).get("reason", "")
-                found["pull failed"] += reason in ("ErrImagePull", "ImagePullBackOff")
-        elif change.resource in WITNESSED:
-            found[change.resource] += 1
-    return found
+            counts["pods made"] += change.created
+            for container_status in (change.object().get("status") or {}).get("containerStatuses") or ():
+                reason = ((container_status.get("state") or {}).get("waiting") or {}).get("reason", "")
+                counts["pull failed"] += reason in ("ErrImagePull", "ImagePullBackOff")
+        elif change.resource in COUNTED_RESOURCES:
+            counts[change.resource] += 1
+    return counts
 
 
 def is_ready(pod: Object) -> bool:
-    held = (pod.get("status") or {}).get("conditions") or ()
-    return any(one["type"] == "Ready" and one["status"] == "True" for one in held)
+    conditions = (pod.get("status") or {}).get("conditions") or ()
+    return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)
 
 
-def _phase(pod: Object) -> str:
+def _pod_phase(pod: Object) -> str:
     return str((pod.get("status") or {}).get("phase", ""))
 
 
 def _cpu_millis(pod: Object) -> int:
-    asked: Any = [one.get("resources", {}).get("requests", {}).get("cpu", "0") for one in pod["spec"]["containers"]]
-    return sum(Quantity.parse(text).milli() for text in asked)
+    requests: Any = [
+        container.get("resources", {}).get("requests", {}).get("cpu", "0") for container in pod["spec"]["containers"]
+    ]
+    return sum(Quantity.parse(text).milli() for text in requests)
 
 
-def _age(change: Change, moment: str) -> float:
-    return change.at - parse_time(moment)
+def _seconds_since(change: LoggedChange, timestamp: str) -> float:
+    return change.at - parse_time(timestamp)

@@ -27,12 +27,12 @@ from orchestrator.embedding.plan import KillOne
 
 CHAOS_SECONDS = 60.0
 """Virtual time in which steps happen; all faults end after it."""
-SIEGE_SECONDS = 420.0
+LONG_CHAOS_SECONDS = 420.0
 """The duration of a scenario with long-lasting faults: the pods of a silent node are evicted after 340 s."""
-SIEGE_SHARE = 0.12
-HEALS = 2
+LONG_CHAOS_SHARE = 0.12
+HEAL_WEIGHT = 2
 """The weight of ``Heal`` among the drawn steps. Long scenarios never draw it."""
-MANY_SHARE = 0.2
+MULTI_MEMBER_SHARE = 0.2
 """The share of scenarios with three control planes, which cost several times as much."""
 SLOW_RUNTIME_SHARE = 0.4
 """The share of scenarios whose runtimes take time, so that their kubelets run a task for each pod as on real nodes."""
@@ -42,8 +42,11 @@ TIGHT_PODS = 3
 """The quota of the namespace ``tight``. Its Deployment wants more pods."""
 
 
-class Workload(msgspec.Struct, frozen=True):
-    """``kind`` is Deployment, StatefulSet, DaemonSet or Job. The ``replicas`` of a Job are its completions."""
+class ScenarioWorkload(msgspec.Struct, frozen=True):
+    """A workload that the simulated user wants.
+
+    ``kind`` is Deployment, StatefulSet, DaemonSet or Job. The ``replicas`` of a Job are its completions.
+    """
 
     kind: str
     name: str
@@ -135,7 +138,7 @@ class ReconnectMembers(msgspec.Struct, frozen=True):
     """Reconnect the members, and restart those without power."""
 
 
-Act = (
+Action = (
     Scale
     | Update
     | Remove
@@ -154,9 +157,9 @@ Act = (
 )
 
 
-class Step(msgspec.Struct, frozen=True):
+class ScenarioStep(msgspec.Struct, frozen=True):
     at: float
-    act: Act
+    act: Action
 
 
 class Scenario(msgspec.Struct, frozen=True):
@@ -172,26 +175,26 @@ class Scenario(msgspec.Struct, frozen=True):
     """Whether a namespace has a quota that is smaller than its Deployment."""
     crowded: bool
     """Whether the namespace ``crowded`` has a Deployment with a host port and more pods than there are nodes."""
-    workloads: tuple[Workload, ...]
-    steps: tuple[Step, ...]
+    workloads: tuple[ScenarioWorkload, ...]
+    steps: tuple[ScenarioStep, ...]
     latency_seconds: float = 0.0
     """The longest time that an operation of a node's runtime takes. With 0, kubelets drive pods in their handler."""
 
 
-def draw(seed: int) -> Scenario:
+def draw_scenario(seed: int) -> Scenario:
     """The scenario of ``seed``."""
     source = random.Random(f"swarm/{seed}")
-    members = 3 if source.random() < MANY_SHARE else 1
+    members = 3 if source.random() < MULTI_MEMBER_SHARE else 1
     nodes = source.choice((3, 3, 3, 4, 5, 10)) if members == 1 else source.choice((3, 4, 6))
-    workloads = tuple(_workload(source, number) for number in range(source.randint(1, 3)))
+    workloads = tuple(_draw_workload(source, number) for number in range(source.randint(1, 3)))
     names = list(node_names(nodes, members))
-    siege = source.random() < SIEGE_SHARE
-    moments = sorted(source.uniform(0.0, CHAOS_SECONDS) for _ in range(source.randint(8, 18)))
-    acts = (*ACTS, *(MEMBERS if members > 1 else ()), *(() if siege else ((HEALS, Heal),)))
-    steps = tuple(Step(round(at, 3), _act(source, workloads, names, acts)) for at in moments)
+    long_chaos = source.random() < LONG_CHAOS_SHARE
+    times = sorted(source.uniform(0.0, CHAOS_SECONDS) for _ in range(source.randint(8, 18)))
+    actions = (*ACTIONS, *(MEMBER_FAULTS if members > 1 else ()), *(() if long_chaos else ((HEAL_WEIGHT, Heal),)))
+    steps = tuple(ScenarioStep(round(seconds, 3), _draw_action(source, workloads, names, actions)) for seconds in times)
     return Scenario(
         seed=seed,
-        seconds=SIEGE_SECONDS if siege else CHAOS_SECONDS,
+        seconds=LONG_CHAOS_SECONDS if long_chaos else CHAOS_SECONDS,
         members=members,
         nodes=nodes,
         start_seconds=source.choice((0.0, 0.2, 1.0)),
@@ -223,9 +226,9 @@ def node_count(nodes: int, members: int, member: int) -> int:
     return (nodes + members - max(member, 1)) // members
 
 
-def _workload(source: random.Random, number: int) -> Workload:
+def _draw_workload(source: random.Random, number: int) -> ScenarioWorkload:
     kind = source.choice(("Deployment", "Deployment", "StatefulSet", "StatefulSet", "DaemonSet", "Job", "Job"))
-    return Workload(
+    return ScenarioWorkload(
         kind,
         f"{kind.lower()}-{number}",
         source.randint(1, 5),
@@ -234,13 +237,13 @@ def _workload(source: random.Random, number: int) -> Workload:
     )
 
 
-USER = ((4, Scale), (4, Update), (1, Remove), (3, Replace), (4, DeletePod), (5, Write))
-CRASHES = ((6, KillOne), (3, KillInformer), (2, FailStarts), (6, KillWriter), (2, PowerOff), (2, PowerOn))
-NETWORK = ((2, Partition), (2, Drop), (2, Late), (2, Delay), (5, Lag))
-WATCHES = ((2, CutWatches), (2, CompactAndCut), (1, Compact))
-MACHINES = ((1, SlowDisk), (1, FailPull), (1, ClockSkew))
-ACTS = (*USER, *CRASHES, *NETWORK, *WATCHES, *MACHINES)
-MEMBERS = ((4, LoseMember), (4, IsolateMember), (4, ReconnectMembers))
+USER_ACTIONS = ((4, Scale), (4, Update), (1, Remove), (3, Replace), (4, DeletePod), (5, Write))
+CRASH_FAULTS = ((6, KillOne), (3, KillInformer), (2, FailStarts), (6, KillWriter), (2, PowerOff), (2, PowerOn))
+NETWORK_FAULTS = ((2, Partition), (2, Drop), (2, Late), (2, Delay), (5, Lag))
+WATCH_FAULTS = ((2, CutWatches), (2, CompactAndCut), (1, Compact))
+MACHINE_FAULTS = ((1, SlowDisk), (1, FailPull), (1, ClockSkew))
+ACTIONS = (*USER_ACTIONS, *CRASH_FAULTS, *NETWORK_FAULTS, *WATCH_FAULTS, *MACHINE_FAULTS)
+MEMBER_FAULTS = ((4, LoseMember), (4, IsolateMember), (4, ReconnectMembers))
 WATCHED = ("pods*", "pods*", "nodes*", "replicasets*", "statefulsets*", "deployments*", "jobs*", "endpointslices*", "*")
 """Patterns of watched resources. Pods occur more often because most decisions depend on them."""
 
@@ -248,13 +251,15 @@ WATCHED = ("pods*", "pods*", "nodes*", "replicasets*", "statefulsets*", "deploym
 Weights = tuple[tuple[int, type], ...]
 
 
-def _act(source: random.Random, workloads: tuple[Workload, ...], nodes: list[str], acts: Weights) -> Act:
-    [kind] = source.choices([kind for _, kind in acts], weights=[weight for weight, _ in acts])
+def _draw_action(
+    source: random.Random, workloads: tuple[ScenarioWorkload, ...], nodes: list[str], actions: Weights
+) -> Action:
+    [kind] = source.choices([kind for _, kind in actions], weights=[weight for weight, _ in actions])
     chosen, node, share = source.choice(workloads), source.choice(nodes), source.random()
-    return _user_act(kind, source, chosen, share) or _fault(kind, source, node, nodes, share)
+    return _draw_user_action(kind, source, chosen, share) or _draw_fault(kind, source, node, nodes, share)
 
 
-def _user_act(kind: type, source: random.Random, chosen: Workload, share: float) -> Act | None:
+def _draw_user_action(kind: type, source: random.Random, chosen: ScenarioWorkload, share: float) -> Action | None:
     if kind is Scale:
         return Scale(chosen.name, source.randint(0, 6))
     if kind is Update:
@@ -270,10 +275,10 @@ def _user_act(kind: type, source: random.Random, chosen: Workload, share: float)
     return None
 
 
-def _fault(kind: type, source: random.Random, node: str, nodes: list[str], share: float) -> Act:
-    who = source.choice(("*", "system:node:*", "system:serviceaccount:*", "system:kube-scheduler"))
+def _draw_fault(kind: type, source: random.Random, node: str, nodes: list[str], share: float) -> Action:
+    user_pattern = source.choice(("*", "system:node:*", "system:serviceaccount:*", "system:kube-scheduler"))
     watched, leader = source.choice(WATCHED), source.random() < 0.6
-    made: dict[type, Callable[[], Act]] = {
+    factories: dict[type, Callable[[], Action]] = {
         KillOne: lambda: KillOne(share),
         KillInformer: lambda: KillInformer(share),
         FailStarts: lambda: FailStarts(share, source.randint(1, 3)),
@@ -281,9 +286,9 @@ def _fault(kind: type, source: random.Random, node: str, nodes: list[str], share
         PowerOff: lambda: PowerOff(node),
         PowerOn: lambda: PowerOn(node),
         Partition: lambda: Partition(tuple(source.sample(nodes, source.randint(1, 2)))),
-        Drop: lambda: Drop(round(share * 0.4, 3), who),
-        Late: lambda: Late(round(share * 0.4, 3), source.choice((0.1, 1.0, 5.0)), who),
-        Delay: lambda: Delay(round(share * 3.0, 3), who),
+        Drop: lambda: Drop(round(share * 0.4, 3), user_pattern),
+        Late: lambda: Late(round(share * 0.4, 3), source.choice((0.1, 1.0, 5.0)), user_pattern),
+        Delay: lambda: Delay(round(share * 3.0, 3), user_pattern),
         Lag: lambda: Lag(source.choice((0.05, 0.5, 2.0, 8.0)), source.choice((watched, "*/pods"))),
         CutWatches: lambda: CutWatches(watched, silent=share < 0.25),
         CompactAndCut: lambda: CompactAndCut(watched),
@@ -296,7 +301,7 @@ def _fault(kind: type, source: random.Random, node: str, nodes: list[str], share
         IsolateMember: lambda: IsolateMember(share, leader),
         ReconnectMembers: ReconnectMembers,
     }
-    return made[kind]()
+    return factories[kind]()
 
 
 def max_lag(scenario: Scenario) -> float:
@@ -304,7 +309,7 @@ def max_lag(scenario: Scenario) -> float:
     acts = [step.act for step in scenario.steps]
     if scenario.members > 1 or any(isinstance(act, CutWatches) and act.silent for act in acts):
         return 180.0
-    if any(isinstance(act, LOSSES) for act in acts):
+    if any(isinstance(act, LOSSY_FAULTS) for act in acts):
         return 90.0
     lags = [act.seconds for act in acts if isinstance(act, Lag)] + [
         act.lag for act in acts if isinstance(act, KillWriter)
@@ -314,10 +319,10 @@ def max_lag(scenario: Scenario) -> float:
 
 RESTART_SECONDS = 10.0
 """The time that a killed actor needs at most to restart and to fill its cache."""
-LOSSES = (Drop, Late, Delay, SlowDisk)
+LOSSY_FAULTS = (Drop, Late, Delay, SlowDisk)
 """Faults after which lists and watches are retried with increasing back-off."""
 
 
-def describe(step: Step) -> str:
+def describe_step(step: ScenarioStep) -> str:
     """Formats a step as one line: its time and its action."""
     return f"{step.at:7.3f} s  {step.act!r}"

@@ -11,32 +11,37 @@ from actors.system import Tap
 from actors.testing.loop import DeterministicLoop
 from orchestrator.client.reflector import SILENCE_SECONDS
 from orchestrator.testing.swarm.cluster import SwarmCluster
-from orchestrator.testing.swarm.convergence import stale_caches, unconverged
-from orchestrator.testing.swarm.duplicates import duplicates, two_leaders
-from orchestrator.testing.swarm.ledger import lost
-from orchestrator.testing.swarm.log import Change, changes, forked
-from orchestrator.testing.swarm.observers import BOUNDED, OBSERVERS, replicas_bounded, witnessed
+from orchestrator.testing.swarm.convergence import find_stale_caches, list_differences
+from orchestrator.testing.swarm.duplicates import check_duplicate_pods, check_single_leader
+from orchestrator.testing.swarm.ledger import find_lost_writes
+from orchestrator.testing.swarm.log import LoggedChange, check_logs_agree, read_changes
+from orchestrator.testing.swarm.observers import (
+    LAG_AWARE_OBSERVERS,
+    OBSERVERS,
+    check_replica_bound,
+    count_checked_objects,
+)
 from orchestrator.testing.swarm.runner import ScenarioRunner
-from orchestrator.testing.swarm.scenario import Scenario, draw, max_lag
+from orchestrator.testing.swarm.scenario import Scenario, draw_scenario, max_lag
 
 CONVERGENCE_SECONDS = 1_800.0
 """The time limit for converging after the last fault. Image pull back-off and eviction take 5 minutes, and a ReplicaSet
 with an exhausted quota retries every 1,000 s, as in Kubernetes."""
-NOTICED_SECONDS = 60.0
+DETECTION_SECONDS = 60.0
 """The time within which the cluster detects even the last faults. Detecting a silent node takes 40 s."""
-SILENCE_NOTICED_SECONDS = SILENCE_SECONDS + 15.0
-"""Replaces ``NOTICED_SECONDS`` if a watch was silenced: its informer detects that only after ``SILENCE_SECONDS``."""
-LOOK_SECONDS = 5.0
+SILENCE_DETECTION_SECONDS = SILENCE_SECONDS + 15.0
+"""Replaces ``DETECTION_SECONDS`` if a watch was silenced: its informer detects that only after ``SILENCE_SECONDS``."""
+POLL_SECONDS = 5.0
 QUIET_SECONDS = 40.0
 """A converged cluster writes only heartbeats for at least this long."""
-HEARTBEATS = ("core/nodes/", "core/events/", "apps/deployments/crowded/")
+HEARTBEAT_PREFIXES = ("core/nodes/", "core/events/", "apps/deployments/crowded/")
 """Keys that change in an idle cluster: nodes report every 5 minutes, events are counted and expire, and a Deployment
 that makes no progress says so after 10 minutes."""
 WATCH_SECONDS = 0.25
 """The interval between two checks for duplicates."""
 MAX_TURNS = 200_000
 """The maximum number of event loop iterations at one virtual instant, far above any burst. More mean a livelock."""
-MAX_SHOWN = 5
+MAX_VIOLATIONS = 5
 
 
 class Livelock(RuntimeError):
@@ -61,7 +66,7 @@ class GuardedLoop(DeterministicLoop):
         super()._run_once()
 
 
-class Result(msgspec.Struct, frozen=True):
+class SeedResult(msgspec.Struct, frozen=True):
     """The outcome of a seed. ``violations`` is empty if it passed. ``faults`` counts the effects of faults,
     ``witnessed`` what the observers could check."""
 
@@ -71,72 +76,74 @@ class Result(msgspec.Struct, frozen=True):
     witnessed: dict[str, int]
 
 
-def simulate(seed: int) -> Result:
+def simulate(seed: int) -> SeedResult:
     """Simulate ``seed``."""
     with asyncio.Runner(loop_factory=lambda: GuardedLoop(seed)) as runner:
         try:
-            return runner.run(run_scenario(draw(seed)))
+            return runner.run(run_scenario(draw_scenario(seed)))
         except Livelock as livelock:
-            return Result(seed, [f"livelock: {livelock}"], {}, {})
+            return SeedResult(seed, [f"livelock: {livelock}"], {}, {})
 
 
-async def run_scenario(scenario: Scenario, *, tap: Tap | None = None) -> Result:
+async def run_scenario(scenario: Scenario, *, tap: Tap | None = None) -> SeedResult:
     """Run one scenario. ``tap`` gets every message."""
     cluster = SwarmCluster(scenario, tap)
     violations: list[str] = []
     async with cluster:
-        watching = asyncio.ensure_future(_watch(cluster, violations))
+        watching = asyncio.ensure_future(_watch_for_duplicates(cluster, violations))
         runner = ScenarioRunner(cluster, scenario)
         try:
             await runner.run()
             violations += runner.violations
-            violations += await _converge(cluster, scenario, runner)
+            violations += await _await_convergence(cluster, scenario, runner)
         finally:
             watching.cancel()
-    logs = [await changes(disk) for disk in cluster.logs()]
-    violations += forked(logs)
-    by_revision: dict[int, list[Change]] = defaultdict(list)
+    logs = [await read_changes(disk) for disk in cluster.logs()]
+    violations += check_logs_agree(logs)
+    by_revision: dict[int, list[LoggedChange]] = defaultdict(list)
     for change in logs[0]:
         by_revision[change.revision].append(change)
-    violations += lost(runner.acknowledged, by_revision)
+    violations += find_lost_writes(runner.acknowledged, by_revision)
     counts = cluster.counts()
     for observer in OBSERVERS:
         violations += observer(logs[0])
-    for bounded in BOUNDED:
+    for bounded in LAG_AWARE_OBSERVERS:
         violations += bounded(logs[0], max_lag(scenario))
     if not counts["write late"]:
-        violations += replicas_bounded(logs[0], max_lag(scenario))
+        violations += check_replica_bound(logs[0], max_lag(scenario))
     counts["control planes: 3"] += scenario.members > 1
     counts["slow runtime"] += scenario.latency_seconds > 0
-    return Result(scenario.seed, list(dict.fromkeys(violations))[:MAX_SHOWN], dict(counts), witnessed(logs[0]))
+    return SeedResult(
+        scenario.seed, list(dict.fromkeys(violations))[:MAX_VIOLATIONS], dict(counts), count_checked_objects(logs[0])
+    )
 
 
-async def _watch(cluster: SwarmCluster, violations: list[str]) -> None:
+async def _watch_for_duplicates(cluster: SwarmCluster, violations: list[str]) -> None:
     while True:
-        violations.extend(duplicates(cluster.runtimes()))
-        violations.extend(two_leaders(cluster))
+        violations.extend(check_duplicate_pods(cluster.runtimes()))
+        violations.extend(check_single_leader(cluster))
         await cluster.clock.sleep(WATCH_SECONDS)
 
 
-async def _converge(cluster: SwarmCluster, scenario: Scenario, runner: ScenarioRunner) -> list[str]:
+async def _await_convergence(cluster: SwarmCluster, scenario: Scenario, runner: ScenarioRunner) -> list[str]:
     """Wait until the cluster has converged, and then until it is quiet."""
     clock = cluster.clock
     end = clock.monotonic() + CONVERGENCE_SECONDS
-    await clock.sleep(SILENCE_NOTICED_SECONDS if cluster.counts()["watch silenced"] else NOTICED_SECONDS)
-    while problems := await unconverged(cluster, scenario, runner.wanted):
+    await clock.sleep(SILENCE_DETECTION_SECONDS if cluster.counts()["watch silenced"] else DETECTION_SECONDS)
+    while differences := await list_differences(cluster, scenario, runner.wanted):
         if clock.monotonic() >= end:
-            return [f"not converged {CONVERGENCE_SECONDS:g} s after the faults: {problems[0]}"]
-        await clock.sleep(LOOK_SECONDS)
-    await clock.sleep(LOOK_SECONDS)  # Wait for the follow-up writes: updates of endpoints are rate-limited.
+            return [f"not converged {CONVERGENCE_SECONDS:g} s after the faults: {differences[0]}"]
+        await clock.sleep(POLL_SECONDS)
+    await clock.sleep(POLL_SECONDS)  # Wait for the follow-up writes: updates of endpoints are rate-limited.
     before = await cluster.contact.written()
     await clock.sleep(QUIET_SECONDS)
     after = await cluster.contact.written()
-    problems = await unconverged(cluster, scenario, runner.wanted)
-    if problems:
-        return [f"did not stay converged: {problems[0]}"]
+    differences = await list_differences(cluster, scenario, runner.wanted)
+    if differences:
+        return [f"did not stay converged: {differences[0]}"]
     noise = sorted(
-        key for key, revision in after.items() if before.get(key) != revision and not key.startswith(HEARTBEATS)
+        key for key, revision in after.items() if before.get(key) != revision and not key.startswith(HEARTBEAT_PREFIXES)
     )
     if noise and not scenario.tight:
         return [f"not quiet: {', '.join(noise[:3])} written though nothing is left to do"]
-    return [problem for member in cluster.members.values() for problem in await stale_caches(member)]
+    return [difference for member in cluster.members.values() for difference in await find_stale_caches(member)]

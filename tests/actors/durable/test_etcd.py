@@ -13,7 +13,7 @@ import pytest
 
 from actors import Keyed, Secret, StoreFailed, System, child
 from actors.durable.etcd import EtcdSession, EtcdStore
-from actors.durable.etcd_client import Unknown
+from actors.durable.etcd_client import OutcomeUnknown
 from actors.durable.store import Change, Holder, Stored
 from actors.errors import LeaseLost
 from tests.actors.durable.conformance import PROMISES
@@ -59,10 +59,10 @@ class LossyLine:
         match self.chance.randrange(6):
             case 0:
                 self.late.append((path, body))
-                raise Unknown("the request is late")
+                raise OutcomeUnknown("the request is late")
             case 1:
                 await self.client.call(path, body)
-                raise Unknown("the answer is lost")
+                raise OutcomeUnknown("the answer is lost")
         return await self.client.call(path, body)
 
     async def close(self) -> None:

@@ -64,7 +64,7 @@ async def test_a_key_has_one_holder(session: PostgresSession, url: str) -> None:
 async def test_nothing_is_stored_after_the_lease(session: PostgresSession) -> None:
     """SEMANTICS 24.3"""
     await session.commit([Change("a", b"1")])
-    await session._pool.execute(session._sql("UPDATE {0}.nodes SET ends = now() - interval '1 s'"))
+    await session._pool.execute(session._format_sql("UPDATE {0}.nodes SET ends = now() - interval '1 s'"))
     with pytest.raises(LeaseLost):
         await session.commit([Change("a", b"2")])
     with pytest.raises(LeaseLost):
@@ -77,7 +77,7 @@ async def test_lost_connections_are_replaced(session: PostgresSession) -> None:
     for number in range(5):
         await session.commit([Change("a", b"%d" % number)])
         with pytest.raises(StoreFailed):
-            await session._read("SELECT pg_terminate_backend(pg_backend_pid())")
+            await session._fetch_rows("SELECT pg_terminate_backend(pg_backend_pid())")
     assert await session.load(["a"]) == [Stored(b"4")]
 
 

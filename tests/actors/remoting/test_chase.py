@@ -13,7 +13,7 @@ import pytest
 from actors import Actor, Ask, AskTimeout, Ref, Refused, System
 from actors.asks import CYCLE
 from actors.remoting import chase, handshake, peer
-from actors.remoting.errors import Violation
+from actors.remoting.errors import ConnectionViolation
 from actors.testing import MemoryNetwork
 from tests.actors.circle import Member, Pass
 from tests.actors.remoting.nodes import SECRET, two_nodes
@@ -167,5 +167,5 @@ async def test_an_older_peer_reads_a_circle_as_a_refusal(monkeypatch: pytest.Mon
 @pytest.mark.parametrize("data", [b"", b"\xc1", msgspec.msgpack.encode(["x"]), b"\xff" * 100])
 async def test_a_chase_that_is_none_ends_the_connection(data: bytes) -> None:
     async with two_nodes() as (_, b):
-        with pytest.raises(Violation, match="expected a chase"):
-            chase.take(b, b.remoting, b.remoting.peers["a"], data)
+        with pytest.raises(ConnectionViolation, match="expected a chase"):
+            chase.handle_chase(b, b.remoting, b.remoting.peers["a"], data)

@@ -9,7 +9,7 @@ from msgspec import structs
 
 from actors import Down, System
 from actors.remoting import wire
-from actors.remoting.errors import PeerRefused, Unreachable, Violation
+from actors.remoting.errors import ConnectionViolation, PeerRefused, Unreachable
 from actors.remoting.handshake import Handshake
 from actors.remoting.security import Secret, SecretProver
 from actors.testing import MemoryNetwork
@@ -105,7 +105,7 @@ async def test_a_version_that_is_not_spoken_is_refused_and_said() -> None:
             Handshake(old, prover, dialer=True),
             Handshake(b.remoting.new_hello("secret"), prover, dialer=False),
         )
-        with pytest.raises(Violation, match="expected protocol version 1 to 3, found 7 to 9") as refused:
+        with pytest.raises(ConnectionViolation, match="expected protocol version 1 to 3, found 7 to 9") as refused:
             acceptor.receive(wire.HELLO, dialer.begin()[5:])
         assert refused.value.code == "version"
 

@@ -81,10 +81,10 @@ async def enter(port: int, name: str, system: System) -> Stream:
     reader, writer = await dial(port)
     own = msgspec.structs.replace(system.remoting.new_hello("secret"), node=name)
     packed = msgspec.msgpack.encode(own)
-    writer.write(wire.frame(wire.HELLO, packed))
+    writer.write(wire.encode_frame(wire.HELLO, packed))
     theirs = (await _frame(reader))[1:]
     transcript = len(packed).to_bytes(4) + len(theirs).to_bytes(4) + packed + theirs
-    writer.write(wire.frame(wire.PROOF, SecretProver(SECRET).prove(b"dialer", transcript)))
+    writer.write(wire.encode_frame(wire.PROOF, SecretProver(SECRET).prove(b"dialer", transcript)))
     assert (await _frame(reader))[0] == wire.PROOF
     return reader, writer
 
@@ -129,10 +129,12 @@ async def test_a_known_peer_that_sends_nonsense_is_cut_off_and_harms_no_actor() 
     async with victim() as (system, port):
         for number in range(200):
             stream = await enter(port, f"known-{number}", system)
-            nonsense = wire.tell(False, b"counter", source.randbytes(20), b"", source.randbytes(20))
+            nonsense = wire.encode_tell(False, b"counter", source.randbytes(20), b"", source.randbytes(20))
             if number % 2:
-                envelope = system.codec.envelope(Add, None)
-                nonsense = wire.tell(False, b"counter", envelope, source.randbytes(number % 5), source.randbytes(9))
+                envelope = system.codec.encode_envelope(Add, None)
+                nonsense = wire.encode_tell(
+                    False, b"counter", envelope, source.randbytes(number % 5), source.randbytes(9)
+                )
             stream[1].write(nonsense * 3)
             stream[1].write_eof()
             await ended(stream)
@@ -178,9 +180,9 @@ async def test_a_known_peer_that_sends_without_credit_is_cut_off() -> None:
     async with victim(Limits(window_bytes=10_000)) as (system, port):
         await system.spawn(Stuck, name="stuck", mailbox=Mailbox(2), stop_seconds=0.1)
         _, writer = stream = await enter(port, "known", system)
-        envelope = system.codec.envelope(Add, None)
+        envelope = system.codec.encode_envelope(Add, None)
         body = system.codec.encode(Add(1))
-        writer.write(wire.tell(False, b"stuck", envelope, b"", body) * 5000)
+        writer.write(wire.encode_tell(False, b"stuck", envelope, b"", body) * 5000)
         said = await ended(stream)
         assert said[4] == wire.GOODBYE
         assert b"credit" in said

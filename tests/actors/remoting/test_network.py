@@ -8,7 +8,7 @@ import pytest
 
 from actors import System
 from actors.remoting.errors import PeerRefused, Unreachable
-from actors.remoting.network import split
+from actors.remoting.network import parse_address
 from actors.remoting.security import Secret, Security, Tls
 from tests.actors.cast import Counter, Total
 from tests.actors.remoting.certificates import Authority
@@ -61,11 +61,11 @@ async def test_a_certificate_of_another_authority_is_refused(tmp_path: Path) -> 
 
 
 def test_addresses_say_where() -> None:
-    assert split("tcp://[::1]:80") == ("::1", 80)
-    assert split("unix:///run/a.sock") == "/run/a.sock"
+    assert parse_address("tcp://[::1]:80") == ("::1", 80)
+    assert parse_address("unix:///run/a.sock") == "/run/a.sock"
     for wrong in ("http://a:1", "tcp://a", "a:1", "unix://a/b"):
         with pytest.raises(ValueError, match="expected tcp"):
-            split(wrong)
+            parse_address(wrong)
 
 
 def test_a_short_secret_is_refused() -> None:

@@ -10,11 +10,11 @@ import msgspec
 import pytest
 
 from actors.remoting import wire
-from actors.remoting.errors import Violation
+from actors.remoting.errors import ConnectionViolation
 from actors.remoting.handshake import HIGHEST_VERSION, LOWEST_VERSION, MAGIC, Handshake, Hello
 from actors.remoting.limits import HANDSHAKE_FRAME_BYTES, Limits
 from actors.remoting.security import Secret, SecretProver
-from actors.remoting.session import OPENED, Session
+from actors.remoting.session import OPENED, ProtocolSession
 
 LIMITS = Limits(window_bytes=1000, frame_bytes=2000)
 SECRET = Secret(b"known to both machines")
@@ -27,17 +27,19 @@ def hello(name: str, /, **changes: Any) -> Hello:
     return msgspec.structs.replace(made, **changes)
 
 
-def session(name: str, /, *, dialer: bool, secret: Secret = SECRET, limits: Limits = LIMITS, **changes: Any) -> Session:
-    return Session(Handshake(hello(name, **changes), SecretProver(secret), dialer=dialer), limits, 0.0)
+def session(
+    name: str, /, *, dialer: bool, secret: Secret = SECRET, limits: Limits = LIMITS, **changes: Any
+) -> ProtocolSession:
+    return ProtocolSession(Handshake(hello(name, **changes), SecretProver(secret), dialer=dialer), limits, 0.0)
 
 
-def take(machine: Session) -> bytes:
+def take(machine: ProtocolSession) -> bytes:
     said = b"".join(machine.output)
     machine.output.clear()
     return said
 
 
-def shake(dialer: Session, acceptor: Session) -> None:
+def shake(dialer: ProtocolSession, acceptor: ProtocolSession) -> None:
     """Exchange the output of both sessions until there is none."""
     while (said := take(dialer)) or dialer.output:
         acceptor.receive(said, 0.0)
@@ -46,7 +48,7 @@ def shake(dialer: Session, acceptor: Session) -> None:
             dialer.receive(answer, 0.0)
 
 
-def opened(limits: Limits = LIMITS) -> tuple[Session, Session]:
+def opened(limits: Limits = LIMITS) -> tuple[ProtocolSession, ProtocolSession]:
     dialer, acceptor = session("d", dialer=True, limits=limits), session("a", dialer=False, limits=limits)
     shake(dialer, acceptor)
     assert dialer.open
@@ -55,7 +57,7 @@ def opened(limits: Limits = LIMITS) -> tuple[Session, Session]:
 
 
 def mail(body: bytes = b"body") -> bytes:
-    return wire.tell(False, b"path", b"envelope", b"", body)
+    return wire.encode_tell(False, b"path", b"envelope", b"", body)
 
 
 def test_mail_of_any_shape_comes_out_as_it_went_in_however_it_is_cut() -> None:
@@ -66,7 +68,7 @@ def test_mail_of_any_shape_comes_out_as_it_went_in_however_it_is_cut() -> None:
         (False, b"", b"", b"tr", b""),
         (True, b"\xff" * 300, b"", b"", b"y"),
     ] * 20
-    data = b"".join(wire.tell(*frame) for frame in frames)
+    data = b"".join(wire.encode_tell(*frame) for frame in frames)
     events = []
     while data:
         cut = source.randint(1, 700)
@@ -78,10 +80,10 @@ def test_mail_of_any_shape_comes_out_as_it_went_in_however_it_is_cut() -> None:
 def test_a_length_above_the_limit_is_refused_before_its_bytes_come() -> None:
     """SEMANTICS 15.15"""
     for stranger in (session("a", dialer=False), opened()[1]):
-        with pytest.raises(Violation, match="expected a frame of 1 to"):
+        with pytest.raises(ConnectionViolation, match="expected a frame of 1 to"):
             stranger.receive(b"\xff\xff\xff\xff", 0.0)
-        assert stranger.kept == 0
-    with pytest.raises(Violation, match="found one of 0"):
+        assert stranger.buffered_bytes == 0
+    with pytest.raises(ConnectionViolation, match="found one of 0"):
         session("a", dialer=False).receive(b"\0\0\0\0", 0.0)
 
 
@@ -90,8 +92,8 @@ def test_a_stranger_can_have_no_more_kept_than_a_handshake_takes() -> None:
     stranger = session("a", dialer=False)
     stranger.receive(wire.LENGTH.pack(HANDSHAKE_FRAME_BYTES), 0.0)
     stranger.receive(b"x" * (HANDSHAKE_FRAME_BYTES - 1), 0.0)
-    assert stranger.kept == HANDSHAKE_FRAME_BYTES + 3
-    with pytest.raises(Violation):
+    assert stranger.buffered_bytes == HANDSHAKE_FRAME_BYTES + 3
+    with pytest.raises(ConnectionViolation):
         stranger.receive(b"x", 0.0)
 
 
@@ -101,7 +103,7 @@ def test_mail_without_credit_breaks_the_connection() -> None:
     frame = mail(b"x" * 300)
     for _ in range(4):  # A frame is sent while any credit is left, so the last one makes it negative.
         acceptor.receive(frame, 0.0)
-    with pytest.raises(Violation, match="without credit"):
+    with pytest.raises(ConnectionViolation, match="without credit"):
         acceptor.receive(frame, 0.0)
 
 
@@ -112,15 +114,15 @@ def test_credit_is_granted_again_in_portions_for_all_that_was_taken() -> None:
         assert dialer.credit > 0
         dialer.credit -= len(frame)
         for event in acceptor.receive(frame, 0.0):
-            acceptor.consumed(event[-1])
+            acceptor.return_credit(event[-1])
         dialer.receive(take(acceptor), 0.0)
     assert LIMITS.window_bytes * 3 / 4 < dialer.credit <= LIMITS.window_bytes
 
 
 def test_a_grant_above_the_window_breaks_the_connection() -> None:
     dialer, _ = opened()
-    with pytest.raises(Violation, match="expected a credit of at most 1000"):
-        dialer.receive(wire.credit(1), 0.0)
+    with pytest.raises(ConnectionViolation, match="expected a credit of at most 1000"):
+        dialer.receive(wire.encode_credit(1), 0.0)
 
 
 def test_a_recorded_proof_opens_nothing_a_second_time() -> None:
@@ -132,7 +134,7 @@ def test_a_recorded_proof_opens_nothing_a_second_time() -> None:
     proof = take(dialer)
     again = session("a", dialer=False, nonce=b"n" * 32)
     again.receive(first, 0.0)
-    with pytest.raises(Violation, match="does not fit") as refused:
+    with pytest.raises(ConnectionViolation, match="does not fit") as refused:
         again.receive(proof, 0.0)
     assert refused.value.code == "secret"
 
@@ -142,7 +144,7 @@ def test_a_proof_that_is_sent_back_opens_nothing() -> None:
     dialer, mirror = session("d", dialer=True), session("m", dialer=False)
     mirror.receive(take(dialer), 0.0)
     dialer.receive(take(mirror), 0.0)
-    with pytest.raises(Violation, match="does not fit"):
+    with pytest.raises(ConnectionViolation, match="does not fit"):
         dialer.receive(take(dialer), 0.0)
     assert not dialer.open
 
@@ -152,8 +154,8 @@ def test_who_accepts_is_proved_too() -> None:
     dialer, impostor = session("d", dialer=True), session("a", dialer=False, secret=Secret(b"something else again"))
     impostor.receive(take(dialer), 0.0)
     dialer.receive(take(impostor), 0.0)
-    with pytest.raises(Violation, match="does not fit"):
-        dialer.receive(wire.frame(wire.PROOF, b"\0" * 32), 0.0)
+    with pytest.raises(ConnectionViolation, match="does not fit"):
+        dialer.receive(wire.encode_frame(wire.PROOF, b"\0" * 32), 0.0)
 
 
 def test_nobody_gets_a_proof_by_asking() -> None:
@@ -182,23 +184,31 @@ def test_nobody_gets_a_proof_by_asking() -> None:
 def test_a_hello_that_makes_no_sense_is_refused(changes: dict[str, Any], code: str) -> None:
     """SEMANTICS 15.10, 15.11"""
     dialer = session("d", dialer=True, **changes)
-    with pytest.raises(Violation) as refused:
+    with pytest.raises(ConnectionViolation) as refused:
         session("a", dialer=False).receive(take(dialer), 0.0)
     assert refused.value.code == code
 
 
 def test_a_later_version_may_say_more() -> None:
-    said = wire.frame(wire.HELLO, msgspec.msgpack.encode([*msgspec.structs.astuple(hello("d", highest=5)), "more", 7]))
+    said = wire.encode_frame(
+        wire.HELLO, msgspec.msgpack.encode([*msgspec.structs.astuple(hello("d", highest=5)), "more", 7])
+    )
     acceptor = session("a", dialer=False)
     acceptor.receive(said, 0.0)
-    assert acceptor.known is not None
-    assert acceptor.known.node == "d"
+    assert acceptor.unverified_peer is not None
+    assert acceptor.unverified_peer.node == "d"
 
 
 def test_nothing_but_the_handshake_is_heard_before_it_is_done() -> None:
     """SEMANTICS 15.10"""
-    for early in (mail(), wire.credit(5), wire.PING_FRAME, wire.watch(wire.WATCH, 1, b"p"), wire.reply(0, 1, b"")):
-        with pytest.raises(Violation, match="expected a hello"):
+    for early in (
+        mail(),
+        wire.encode_credit(5),
+        wire.PING_FRAME,
+        wire.encode_watch(wire.WATCH, 1, b"p"),
+        wire.encode_reply(0, 1, b""),
+    ):
+        with pytest.raises(ConnectionViolation, match="expected a hello"):
             session("a", dialer=False).receive(early, 0.0)
 
 
@@ -209,7 +219,7 @@ def test_a_handshake_has_a_deadline_however_slowly_it_drips() -> None:
     for second in range(5):
         acceptor.receive(said[second : second + 1], float(second))
         assert acceptor.tick(float(second)) == 5.0 - second
-    with pytest.raises(Violation, match="the handshake's end within 5 s"):
+    with pytest.raises(ConnectionViolation, match="the handshake's end within 5 s"):
         acceptor.tick(5.0)
 
 
@@ -224,24 +234,24 @@ def test_a_silent_peer_is_lost_and_an_idle_one_speaks() -> None:
     last = now
     while now < last + 7.9:
         now += min(dialer.tick(now), 0.1)
-    with pytest.raises(Violation, match="expected a sign of life within 8 s"):
+    with pytest.raises(ConnectionViolation, match="expected a sign of life within 8 s"):
         dialer.tick(last + 8.0)
 
 
 # Fuzzing: any input gives events or a violation, and buffered data stays bounded.
 
 
-def feed(machine: Session, data: bytes, source: random.Random) -> None:
+def feed(machine: ProtocolSession, data: bytes, source: random.Random) -> None:
     limit = max(LIMITS.frame_bytes, HANDSHAKE_FRAME_BYTES) + 4
     while data:
         cut = source.randint(1, max(1, len(data)))
         try:
             events = machine.receive(data[:cut], 0.0)
-        except Violation:
+        except ConnectionViolation:
             return
         for event in events:
             assert event[0] in (OPENED, *range(wire.HELLO, wire.WITHDRAW + 1))
-        assert machine.kept <= limit
+        assert machine.buffered_bytes <= limit
         assert machine.owed <= LIMITS.window_bytes + limit
         assert sum(map(len, machine.output)) < 10_000
         machine.output.clear()
@@ -254,7 +264,7 @@ def noise(source: random.Random) -> bytes:
 
 def framed_noise(source: random.Random) -> bytes:
     payload = source.randbytes(source.randint(0, 60))
-    return b"".join(wire.frame(source.randint(0, 14), payload) for _ in range(source.randint(1, 6)))
+    return b"".join(wire.encode_frame(source.randint(0, 14), payload) for _ in range(source.randint(1, 6)))
 
 
 def harmed(source: random.Random) -> bytes:
@@ -277,21 +287,21 @@ def harmed(source: random.Random) -> bytes:
 
 
 FRAMES: list[Callable[[random.Random], bytes]] = [
-    lambda source: wire.tell(
+    lambda source: wire.encode_tell(
         source.random() < 0.5, source.randbytes(4), source.randbytes(9), b"", source.randbytes(source.randint(0, 200))
     ),
-    lambda source: wire.ask(
+    lambda source: wire.encode_ask(
         False, source.randbytes(4), source.randbytes(9), source.randbytes(3), b"b", source.getrandbits(64), 5.0
     ),
-    lambda source: wire.reply(source.randrange(256), source.getrandbits(64), source.randbytes(20)),
-    lambda source: wire.credit(source.getrandbits(32)),
-    lambda source: wire.watch(
+    lambda source: wire.encode_reply(source.randrange(256), source.getrandbits(64), source.randbytes(20)),
+    lambda source: wire.encode_credit(source.getrandbits(32)),
+    lambda source: wire.encode_watch(
         source.choice((wire.WATCH, wire.UNWATCH, wire.DOWN)), source.getrandbits(64), source.randbytes(8)
     ),
     lambda source: wire.PING_FRAME,
-    lambda source: wire.frame(wire.GOODBYE, source.randbytes(12)),
+    lambda source: wire.encode_frame(wire.GOODBYE, source.randbytes(12)),
     lambda source: take(session("d", dialer=True)),
-    lambda source: wire.frame(wire.PROOF, source.randbytes(32)),
+    lambda source: wire.encode_frame(wire.PROOF, source.randbytes(32)),
 ]
 FUZZ_CASES = 100_000
 BLOCK = 2_000

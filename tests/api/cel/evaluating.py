@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from orchestrator.api.cel.checker import Environment
-from orchestrator.api.cel.estimates import Estimator
-from orchestrator.api.cel.program import Outcome, Program, compile_program
-from orchestrator.api.cel.schemas import Declared, declared, reader
+from orchestrator.api.cel.estimates import CostEstimator
+from orchestrator.api.cel.program import EvaluationResult, Program, compile_program
+from orchestrator.api.cel.schemas import DeclaredType, declare_schema_type, make_value_converter
 from orchestrator.api.cel.types import DYN
 
 SCHEMA: dict[str, Any] = {
@@ -43,8 +43,8 @@ VALUE: dict[str, Any] = {
 }
 
 
-def typed() -> Declared:
-    found = declared(SCHEMA)
+def typed() -> DeclaredType:
+    found = declare_schema_type(SCHEMA)
     assert found is not None
     return found
 
@@ -52,17 +52,17 @@ def typed() -> Declared:
 def compiled(text: str) -> Program:
     """``self`` has the types of the schema."""
     type = typed()
-    return compile_program(text, Environment({"self": type.type}, type.objects()))
+    return compile_program(text, Environment({"self": type.type}, type.collect_object_types()))
 
 
-def outcome(text: str) -> Outcome:
+def outcome(text: str) -> EvaluationResult:
     program = compiled(text)
-    read = reader(SCHEMA, exact=program.compares)
+    read = make_value_converter(SCHEMA, exact=program.compares)
     return program.evaluate(VALUE if read is None else read(VALUE))
 
 
 def estimated(text: str) -> tuple[int, int]:
-    return Estimator(typed()).cost(compiled(text).tree)
+    return CostEstimator(typed()).estimate(compiled(text).tree)
 
 
 def dynamic(text: str, value: Any = None) -> Any:

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from orchestrator.api.custom.catalog import Catalog
-from orchestrator.api.custom.definition import resources_of
-from orchestrator.api.schema import schema
+from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.api.custom.definition import build_served_resources
+from orchestrator.api.schema import load_schema
 from tests.api.custom.definitions import crontab, definition
 
 GROUP = "stable.example.com"
 
 
-def catalog() -> Catalog:
-    made = Catalog(schema())
+def catalog() -> ResourceCatalog:
+    made = ResourceCatalog(load_schema())
     made.put(definition())
     return made
 
@@ -37,25 +37,25 @@ def test_a_definition_that_is_not_established_serves_nothing() -> None:
 
 def test_built_in_kinds_are_found_as_before() -> None:
     made = catalog()
-    assert made.resource("", "v1", "pods") is schema().resource("", "v1", "pods")
-    assert made.type("apps", "v1", "Deployment") is schema().type("apps", "v1", "Deployment")
+    assert made.resource("", "v1", "pods") is load_schema().resource("", "v1", "pods")
+    assert made.type("apps", "v1", "Deployment") is load_schema().type("apps", "v1", "Deployment")
 
 
 def test_a_copy_follows_by_generation() -> None:
-    made, copy = catalog(), Catalog(schema())
-    copy.follow(made.since(copy.generation))
+    made, copy = catalog(), ResourceCatalog(load_schema())
+    copy.apply_changes(made.changes_since(copy.generation))
     assert copy.generation == made.generation
     assert copy.resource(GROUP, "v1", "crontabs") == made.resource(GROUP, "v1", "crontabs")
 
 
 def test_subresources_are_those_of_the_version() -> None:
-    first, second = resources_of(definition())
+    first, second = build_served_resources(definition())
     assert set(first.subresources) == {"status", "scale"}
     assert not second.subresources
 
 
 def test_defaults_are_set_and_the_whole_is_validated() -> None:
-    [resource, _] = resources_of(definition())
+    [resource, _] = build_served_resources(definition())
     its, obj = resource.rules, crontab()
     its.default(obj)
     assert obj["spec"] == {"cronSpec": "* * * * */5", "image": "nginx", "replicas": 1, "minReplicas": 0}
@@ -70,7 +70,7 @@ def test_defaults_are_set_and_the_whole_is_validated() -> None:
 
 
 def test_an_update_is_held_against_what_stood() -> None:
-    [resource, _] = resources_of(definition())
+    [resource, _] = build_served_resources(definition())
     its = resource.rules
     old, new = crontab(replicas=1, minReplicas=0), crontab(replicas=1, minReplicas=2, cronSpec="1 1 1 1 1")
     for obj in (old, new):
@@ -79,7 +79,7 @@ def test_an_update_is_held_against_what_stood() -> None:
 
 
 def test_the_generation_counts_the_desired_state() -> None:
-    [resource, _] = resources_of(definition())
+    [resource, _] = build_served_resources(definition())
     old = crontab() | {"status": {"replicas": 1}}
     new = {**old, "status": {"replicas": 2}, "metadata": {**old["metadata"]}}
     old["metadata"]["generation"] = new["metadata"]["generation"] = 4
@@ -91,7 +91,7 @@ def test_the_generation_counts_the_desired_state() -> None:
 
 
 def test_columns_are_read_by_their_paths() -> None:
-    [resource, _] = resources_of(definition())
+    [resource, _] = build_served_resources(definition())
     its = resource.rules
     obj = crontab(replicas=3)
     obj["metadata"]["creationTimestamp"] = "2026-11-27T12:00:00Z"
@@ -101,14 +101,14 @@ def test_columns_are_read_by_their_paths() -> None:
 
 
 def test_another_version_differs_by_its_name_alone() -> None:
-    [_, beta] = resources_of(definition())
-    assert beta.stored.version == "v1"
+    [_, beta] = build_served_resources(definition())
+    assert beta.storage_resource.version == "v1"
     read = beta.read(crontab())
     assert read["apiVersion"] == "stable.example.com/v1beta1"
     assert read["spec"]["cronSpec"] == "* * * * */5"
 
 
 def test_selectable_fields_are_texts() -> None:
-    [resource, _] = resources_of(definition())
+    [resource, _] = build_served_resources(definition())
     assert resource.selectable == ("spec.image",)
     assert resource.rules.fields(crontab(image="x"))["spec.image"] == "x"

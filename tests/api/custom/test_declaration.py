@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.rules import rules
-from orchestrator.apimachinery.copying import deep
+from orchestrator.api.rules import find_rules
+from orchestrator.apimachinery.copying import deep_copy
 from tests.api.custom.definitions import definition
 
-RULES = rules("apiextensions.k8s.io", "CustomResourceDefinition")
+RULES = find_rules("apiextensions.k8s.io", "CustomResourceDefinition")
 CLIENT = {"url": "https://example.com/convert"}
 PEM = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
 
@@ -73,7 +73,7 @@ def test_an_established_definition_keeps_a_valid_bundle() -> None:
     good = {**CLIENT, "caBundle": base64.b64encode(PEM.encode()).decode()}
     bad = {**CLIENT, "caBundle": base64.b64encode(b"not a certificate").decode()}
     assert problems("spec.conversion", conversion(clientConfig=bad)) == [], "a new one may get its bundle later"
-    old = deep(definition()) | {"metadata": {**definition()["metadata"], "resourceVersion": "1"}}
+    old = deep_copy(definition()) | {"metadata": {**definition()["metadata"], "resourceVersion": "1"}}
     found = problems("spec.conversion", conversion(clientConfig=bad), old=old)
     assert any("unable to load root certificates" in text for text in found)
     assert not any(
@@ -134,7 +134,7 @@ def test_the_groups_of_kubernetes_need_an_approval() -> None:
 def test_a_version_stays_while_objects_may_be_stored_in_it() -> None:
     old = definition()
     old["metadata"]["resourceVersion"] = "1"
-    new = deep(old)
+    new = deep_copy(old)
     new["status"]["storedVersions"] = ["v1", "v0"]
     (error,) = RULES.validate_update(new, old)
     assert str(error).startswith('status.storedVersions[1]: Invalid value: "v0": missing from spec.versions; v0 was')

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.custom.definition import resources_of
-from orchestrator.api.custom.normalizing import UNKNOWN, normalizer
+from orchestrator.api.custom.definition import build_served_resources
+from orchestrator.api.custom.normalizing import PRESERVE_UNKNOWN_FIELDS, build_normalizer
 from tests.api.custom.definitions import definition
 
 TEXT: dict[str, Any] = {"type": "string"}
@@ -15,7 +15,7 @@ LID = {"type": "object", "properties": {"colour": TEXT}}
 
 
 def stored(value: dict[str, Any], **schema: Any) -> dict[str, Any]:
-    normalizer({"type": "object", UNKNOWN: True, **schema})(value)
+    build_normalizer({"type": "object", PRESERVE_UNKNOWN_FIELDS: True, **schema})(value)
     return value
 
 
@@ -42,7 +42,7 @@ def test_a_null_stays_only_where_the_schema_allows_it(
 
 def test_objects_of_a_kind_without_defaults_lose_their_nulls_too() -> None:
     schema = {"type": "object", "properties": {"spec": {"type": "object", "properties": {"lid": LID}}}}
-    rules = resources_of(definition(schema=schema))[0].rules
+    rules = build_served_resources(definition(schema=schema))[0].rules
     metadata = {"name": "x", "namespace": "n"}
     obj = {"apiVersion": "stable.example.com/v1", "kind": "CronTab", "metadata": metadata, "spec": {"lid": None}}
     rules.default(obj)
@@ -53,7 +53,7 @@ def test_objects_of_a_kind_without_defaults_lose_their_nulls_too() -> None:
 def test_a_kind_without_columns_of_its_own_shows_name_and_age() -> None:
     given = definition()
     del given["spec"]["versions"][0]["additionalPrinterColumns"]
-    rules = resources_of(given)[0].rules
+    rules = build_served_resources(given)[0].rules
     assert [(column.name, column.type) for column in rules.columns] == [("Name", "string"), ("Age", "date")]
     metadata = {"name": "x", "creationTimestamp": "2026-01-01T00:00:00Z"}
     assert rules.row({"metadata": metadata}, 1767225600.0 + 300) == ["x", "5m"]
@@ -67,7 +67,7 @@ def test_a_column_shows_the_first_value_at_its_path() -> None:
         {"name": "When", "type": "date", "jsonPath": ".spec.when"},
     ]
     given["spec"]["versions"][0]["additionalPrinterColumns"] = columns
-    rules = resources_of(given)[0].rules
+    rules = build_served_resources(given)[0].rules
     obj = {"metadata": {"name": "x"}, "spec": {"hosts": ["a", "b"], "half": 1.5, "when": "soon"}}
     assert rules.row(obj, 0.0) == ["x", "a", 1, "<invalid>"]
     assert rules.columns[1].description == "Custom resource definition column (in JSONPath format): .spec.hosts[*]"
@@ -78,11 +78,15 @@ def test_a_column_shows_the_first_value_at_its_path() -> None:
     [
         ({"a": 1, "metadata": {"name": "x"}, "kind": "K"}, {}, {"metadata": {"name": "x"}, "kind": "K"}),
         ({"lid": {"colour": "red", "x": 1}, "y": 2}, {"properties": {"lid": LID}}, {"lid": {"colour": "red"}}),
-        ({"lid": {"x": 1}}, {"properties": {"lid": {**LID, UNKNOWN: True}}}, {"lid": {"x": 1}}),
+        ({"lid": {"x": 1}}, {"properties": {"lid": {**LID, PRESERVE_UNKNOWN_FIELDS: True}}}, {"lid": {"x": 1}}),
         ({"lid": {"x": 1}}, {"additionalProperties": LID}, {"lid": {}}),
         (
             {"l": [{"x": 1, "in": {"y": 1}}]},
-            {"properties": {"l": {"type": "array", UNKNOWN: True, "items": {**LID, "properties": {"in": LID}}}}},
+            {
+                "properties": {
+                    "l": {"type": "array", PRESERVE_UNKNOWN_FIELDS: True, "items": {**LID, "properties": {"in": LID}}}
+                }
+            },
             {"l": [{"x": 1, "in": {}}]},
         ),
         (
@@ -94,7 +98,7 @@ def test_a_column_shows_the_first_value_at_its_path() -> None:
     ],
 )
 def test_unknown_fields_are_pruned(value: dict[str, Any], schema: dict[str, Any], left: dict[str, Any]) -> None:
-    normalizer({"type": "object", **schema})(value)
+    build_normalizer({"type": "object", **schema})(value)
     assert value == left
 
 
@@ -102,9 +106,9 @@ def test_defaults_are_completed_and_conversions_set_none() -> None:
     inner = {**LID, "properties": {"colour": {**TEXT, "default": "red"}}, "default": {}}
     schema = {"type": "object", "properties": {"lid": inner}}
     value: dict[str, Any] = {}
-    normalizer(schema, defaults=False)(value)
+    build_normalizer(schema, defaults=False)(value)
     assert value == {}
-    normalizer(schema)(value)
+    build_normalizer(schema)(value)
     assert value == {"lid": {"colour": "red"}}
     value["lid"]["colour"] = "blue"
     assert inner["default"] == {}, "each object gets its own copy"

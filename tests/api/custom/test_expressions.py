@@ -6,15 +6,15 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.cel.names import escaped
-from orchestrator.api.custom.expressions import Expressions, Slices, Unfinished
+from orchestrator.api.cel.names import escape_field_name
+from orchestrator.api.custom.expressions import CelValidator, SlicedEvaluation, SliceExhausted
 
 
 def told(rule: str, new: Any, old: Any = None, *, kind: str = "object", **more: Any) -> list[str]:
     schema = {"type": kind, **more.pop("schema", {}), "x-kubernetes-validations": [{"rule": rule, **more}]}
     root = {"type": "object", "properties": {"spec": schema}}
     before = None if old is None else {"spec": old}
-    return [str(fault) for fault in Expressions(root).faults({"spec": new}, before)]
+    return [str(fault) for fault in CelValidator(root).validate({"spec": new}, before)]
 
 
 NUMBERS = {"properties": {"a": {"type": "integer"}, "b": {"type": "number"}}}
@@ -118,7 +118,7 @@ def test_elements_of_a_map_are_compared_by_their_keys() -> None:
     root = {"type": "object", "properties": {"list": {"type": "array", "items": item, **keyed}}}
     old = {"list": [{"name": "a", "v": 1}, {"name": "b", "v": 5}]}
     new = {"list": [{"name": "b", "v": 4}, {"name": "a", "v": 2}]}
-    assert [str(each) for each in Expressions(root).faults(new, old)] == ["list[0]: Invalid value: grows"]
+    assert [str(each) for each in CelValidator(root).validate(new, old)] == ["list[0]: Invalid value: grows"]
 
 
 @pytest.mark.parametrize(
@@ -165,7 +165,7 @@ def test_a_missing_field_is_a_fault_of_the_object_and_not_a_crash() -> None:
     ],
 )
 def test_names_that_are_none_in_cel_are_escaped(name: str, spelled: str) -> None:
-    assert escaped(name) == spelled
+    assert escape_field_name(name) == spelled
     assert told(f"self.{spelled} == 1", {name: 1}, schema={"properties": {name: {"type": "integer"}}}) == []
 
 
@@ -178,7 +178,7 @@ def test_rules_below_maps_and_in_all_of() -> None:
             "list": {"type": "array", "items": {"type": "integer"}, "allOf": [{"items": rule}]},
         },
     }
-    found = Expressions(schema).faults({"map": {"a": 1, "b": 2}, "list": [2, 1]}, None)
+    found = CelValidator(schema).validate({"map": {"a": 1, "b": 2}, "list": [2, 1]}, None)
     assert [str(each) for each in found] == ["map[a]: Invalid value: 1: more", "list[1]: Invalid value: 1: more"]
 
 
@@ -188,8 +188,8 @@ def test_what_an_update_leaves_as_it_was_is_not_refused() -> None:
     assert told("self.a == oldSelf.a + 1", {"a": 1}, {"a": 1}, schema=NUMBERS) != []
     items = {"type": "array", "items": {"type": "integer", "x-kubernetes-validations": [{"rule": "self > 1"}]}}
     root = {"type": "object", "properties": {"list": items, "other": {"type": "integer"}}}
-    assert Expressions(root).faults({"list": [1], "other": 2}, {"list": [1], "other": 1}) == []
-    assert len(Expressions(root).faults({"list": [1, 2]}, {"list": [1]})) == 1
+    assert CelValidator(root).validate({"list": [1], "other": 2}, {"list": [1], "other": 1}) == []
+    assert len(CelValidator(root).validate({"list": [1, 2]}, {"list": [1]})) == 1
 
 
 def test_a_rule_with_an_optional_old_value_is_asked_for_new_ones_too() -> None:
@@ -222,7 +222,7 @@ def test_one_rule_may_not_cost_too_much() -> None:
 def test_all_rules_together_may_not_cost_too_much() -> None:
     rule = {"rule": "self.n.all(a, self.n.all(b, a < b + 1000))"}
     schema = {"type": "object", **LONG, "x-kubernetes-validations": [rule] * 20}
-    [said] = Expressions(schema).faults({"n": list(range(350))}, None)
+    [said] = CelValidator(schema).validate({"n": list(range(350))}, None)
     assert str(said).endswith(
         "validation failed due to running out of cost budget, no further validation rules will be run"
     )
@@ -233,13 +233,13 @@ def test_rules_in_slices_find_the_same(count: int) -> None:
     """With three rules the budget is enough."""
     rules = [{"rule": f"self.n.all(a, self.n.all(b, a < b + 1000 + {at}))"} for at in range(count)]
     schema = {"type": "object", **LONG, "x-kubernetes-validations": [*rules, {"rule": "self.n.size() == 7"}]}
-    expressions, value, slices = Expressions(schema), {"n": list(range(350))}, Slices()
-    with pytest.raises(Unfinished), slices:
-        expressions.faults(value, None)
-    pauses = len(list(slices.rest()))
+    expressions, value, slices = CelValidator(schema), {"n": list(range(350))}, SlicedEvaluation()
+    with pytest.raises(SliceExhausted), slices:
+        expressions.validate(value, None)
+    pauses = len(list(slices.evaluate_remaining()))
     with slices:
-        found = expressions.faults(value, None)
-    assert list(map(str, found)) == list(map(str, expressions.faults(value, None)))
+        found = expressions.validate(value, None)
+    assert list(map(str, found)) == list(map(str, expressions.validate(value, None)))
     assert pauses >= 2
 
 
@@ -266,6 +266,6 @@ def test_the_work_for_an_update_grows_with_the_length_of_lists_and_not_with_its_
     item = {"type": "object", "properties": {"n": {"type": "integer"}}, "x-kubernetes-validations": [{"rule": "false"}]}
     new, old = ([Counted(n=number) for number in range(300)] for _ in range(2))
     Counted.asked = 0
-    rules = Expressions({"type": "object", "properties": {"list": {"type": "array", "items": item, **kind}}})
-    assert rules.faults({"list": new}, {"list": old}) == []
+    rules = CelValidator({"type": "object", "properties": {"list": {"type": "array", "items": item, **kind}}})
+    assert rules.validate({"list": new}, {"list": old}) == []
     assert Counted.asked < 2000

@@ -2,47 +2,47 @@
 
 from __future__ import annotations
 
-from orchestrator.api.custom.catalog import Catalog
-from orchestrator.api.custom.compiled import packed
-from orchestrator.api.schema import schema
+from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.api.custom.compiled import pack_definition
+from orchestrator.api.schema import load_schema
 from tests.api.custom.definitions import definition
 
 GROUP = "stable.example.com"
 
 
-def plurals(catalog: Catalog) -> list[str]:
+def plurals(catalog: ResourceCatalog) -> list[str]:
     return [each.plural for each in catalog.custom if each.version == "v1"]
 
 
 def test_a_copy_gets_only_what_changed() -> None:
-    source, copy = Catalog(schema(), 100), Catalog(schema())
+    source, copy = ResourceCatalog(load_schema(), 100), ResourceCatalog(load_schema())
     for name in ("a", "b", "c"):
         source.put(definition(plural=name, kind=name.upper()))
-    found = source.since(copy.generation)
+    found = source.changes_since(copy.generation)
     assert (found.complete, len(found.changed)) == (True, 3)
-    copy.follow(found)
+    copy.apply_changes(found)
     source.drop(f"b.{GROUP}")
     source.put(definition(plural="d", kind="D"))
-    found = source.since(copy.generation)
+    found = source.changes_since(copy.generation)
     assert [each["metadata"]["name"] for each in found.changed] == [f"d.{GROUP}"]
     assert (found.removed, found.complete) == ([f"b.{GROUP}"], False)
-    copy.follow(found)
+    copy.apply_changes(found)
     assert plurals(copy) == plurals(source) == ["a", "c", "d"]
-    assert source.since(copy.generation).changed == []
+    assert source.changes_since(copy.generation).changed == []
 
 
 def test_a_copy_of_another_server_is_replaced() -> None:
-    copy = Catalog(schema())
-    first, second = Catalog(schema(), 1000), Catalog(schema(), 5)
+    copy = ResourceCatalog(load_schema())
+    first, second = ResourceCatalog(load_schema(), 1000), ResourceCatalog(load_schema(), 5)
     first.put(definition(plural="a", kind="A"))
     second.put(definition(plural="b", kind="B"))
-    copy.follow(first.since(copy.generation))
-    copy.follow(second.since(copy.generation))
+    copy.apply_changes(first.changes_since(copy.generation))
+    copy.apply_changes(second.changes_since(copy.generation))
     assert plurals(copy) == ["b"]
 
 
 def test_a_change_of_conditions_changes_no_kind() -> None:
-    made = Catalog(schema())
+    made = ResourceCatalog(load_schema())
     made.put(definition())
     generation, resource = made.generation, made.resource(GROUP, "v1", "crontabs")
     again = definition()
@@ -53,9 +53,9 @@ def test_a_change_of_conditions_changes_no_kind() -> None:
 
 
 def test_a_packed_definition_serves_the_same_schema() -> None:
-    plain, small = Catalog(schema()), Catalog(schema())
+    plain, small = ResourceCatalog(load_schema()), ResourceCatalog(load_schema())
     plain.put(definition())
-    small.put(packed(definition()))
+    small.put(pack_definition(definition()))
     assert dict(small.schemas) == dict(plain.schemas)
     assert small.fingerprints == plain.fingerprints
     assert small.type(GROUP, "v1", "CronTab").fields["spec"].type.fields["replicas"].type.kind == "int64"

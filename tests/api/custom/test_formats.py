@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.api.custom.formats import check_of, is_known
+from orchestrator.api.custom.formats import get_format_check, is_known_format
 
 UUID = "123e4567-e89b-{}2d3-{}456-426614174000"
 GOOD = {
@@ -76,20 +76,20 @@ BAD = {
 
 @pytest.mark.parametrize("name", GOOD)
 def test_a_format_accepts(name: str) -> None:
-    check = check_of(name)
+    check = get_format_check(name)
     assert check is not None
     assert [text for text in GOOD[name] if not check(text)] == []
 
 
 @pytest.mark.parametrize("name", BAD)
 def test_a_format_refuses(name: str) -> None:
-    check = check_of(name)
+    check = get_format_check(name)
     assert check is not None
     assert [text for text in BAD[name] if check(text)] == []
 
 
 def test_hyphens_in_the_name_do_not_count_and_numbers_have_formats_of_their_own() -> None:
-    assert is_known("ip-v4", "string")
-    assert not is_known("int32", "string")
-    assert is_known("int32", "integer")
-    assert not is_known("date", "object")
+    assert is_known_format("ip-v4", "string")
+    assert not is_known_format("int32", "string")
+    assert is_known_format("int32", "integer")
+    assert not is_known_format("date", "object")

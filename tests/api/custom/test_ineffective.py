@@ -2,8 +2,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.api.custom.ineffective import ineffective
-from orchestrator.api.rules import rules
+from orchestrator.api.custom.ineffective import warn_ineffective_settings
+from orchestrator.api.rules import find_rules
 from tests.api.custom.definitions import definition
 
 TEXT = {"type": "string", "format": "colour"}
@@ -16,16 +16,19 @@ def test_formats_that_nothing_checks_are_named_once() -> None:
     schema = {
         "properties": {"a": TEXT, "b": {"items": {"anyOf": [number, known]}}, "c": {"additionalProperties": TEXT}}
     }
-    assert sorted(ineffective([schema, schema])) == ['unrecognized format "colour"', 'unrecognized format "int8"']
+    assert sorted(warn_ineffective_settings([schema, schema])) == [
+        'unrecognized format "colour"',
+        'unrecognized format "int8"',
+    ]
 
 
 def test_a_set_has_simple_items() -> None:
     lists = [{"x-kubernetes-list-type": "set", "items": {"type": kind}} for kind in ("object", "string", "array")]
-    assert ineffective(lists) == [SETS.format('"array"'), SETS.format('"object"')]
+    assert warn_ineffective_settings(lists) == [SETS.format('"array"'), SETS.format('"object"')]
 
 
 def test_an_update_is_told_only_what_it_brings() -> None:
-    its = rules("apiextensions.k8s.io", "CustomResourceDefinition")
+    its = find_rules("apiextensions.k8s.io", "CustomResourceDefinition")
 
     def made(generation: int, **properties: Any) -> dict[str, Any]:
         obj = definition(schema={"type": "object", "properties": properties})

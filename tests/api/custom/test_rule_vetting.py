@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.custom.vetting import is_cost_error, vet
+from orchestrator.api.custom.vetting import is_cost_error, validate_schema
 from orchestrator.apimachinery.field import Path
 
 AT = Path("schema")
@@ -21,7 +21,7 @@ def told(schema: dict[str, Any], **rule: Any) -> list[str]:
     given = {"rule": "true", **rule}
     root = {"type": "object", "properties": {"a": {**schema, "x-kubernetes-validations": [given]}}}
     place = "schema.properties[a].x-kubernetes-validations[0]."
-    return [str(each).removeprefix(place) for each in vet(root, AT)]
+    return [str(each).removeprefix(place) for each in validate_schema(root, AT)]
 
 
 @pytest.mark.parametrize(
@@ -62,10 +62,10 @@ def test_old_items_of_a_list_are_known_only_by_their_keys() -> None:
     item["x-kubernetes-validations"] = [{"rule": "self == oldSelf"}]  # type: ignore[assignment]
     items = {"type": "array", "maxItems": 2, "items": item}
     keyed = {**items, "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["k"]}
-    [said] = vet({"type": "object", "properties": {"a": items}}, AT)
+    [said] = validate_schema({"type": "object", "properties": {"a": items}}, AT)
     where = "oldSelf cannot be used on the uncorrelatable portion of the schema within schema.properties[a]"
     assert str(said).endswith(f'rule: Invalid value: "self == oldSelf": {where}')
-    assert vet({"type": "object", "properties": {"a": keyed}}, AT) == []
+    assert validate_schema({"type": "object", "properties": {"a": keyed}}, AT) == []
 
 
 @pytest.mark.parametrize(
@@ -96,7 +96,7 @@ def test_a_rule_that_could_cost_too_much(schema: dict[str, Any], rule: str, fact
 def test_rules_that_could_cost_too_much_together() -> None:
     rule = {"rule": "self.all(x, x.contains('abc'))"}
     names = {"type": "array", "maxItems": 29, "items": {"type": "string"}, "x-kubernetes-validations": [rule]}
-    found = vet({"type": "object", "properties": {f"f{number}": names for number in range(12)}}, AT)
+    found = validate_schema({"type": "object", "properties": {f"f{number}": names for number in range(12)}}, AT)
     assert [each.field for each in found[-5:]] == [
         *(f"schema.properties[f{number}].x-kubernetes-validations[0].rule" for number in range(4)),
         "schema",

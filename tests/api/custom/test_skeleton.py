@@ -6,8 +6,8 @@ import json
 import pytest
 
 from orchestrator.api.custom.scaling import scale_errors
-from orchestrator.api.custom.vetting import vet
-from orchestrator.api.rules import rules
+from orchestrator.api.custom.vetting import validate_schema
+from orchestrator.api.rules import find_rules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path
 from tests.oracle.generated.episodes import DEFINITION
@@ -31,12 +31,12 @@ NAMED = {"type": "object", "properties": {"name": {"type": "string"}}}
     ],
 )
 def test_the_errors_in_the_schema_of_a_field(schema: Object, fields: list[str]) -> None:
-    found = vet({"type": "object", "properties": {"a": schema}}, Path("s"))
+    found = validate_schema({"type": "object", "properties": {"a": schema}}, Path("s"))
     assert [each.field.removeprefix("s.properties[a].") for each in found] == fields
 
 
 def test_a_stored_definition_may_keep_the_errors_in_its_schema() -> None:
-    its, valid = rules("apiextensions.k8s.io", "CustomResourceDefinition"), json.loads(json.dumps(DEFINITION))
+    its, valid = find_rules("apiextensions.k8s.io", "CustomResourceDefinition"), json.loads(json.dumps(DEFINITION))
     its.default(valid)
     valid["metadata"]["resourceVersion"] = "1"
     old = copy.deepcopy(valid)

@@ -8,14 +8,14 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.custom.structural import duplicates, faults
+from orchestrator.api.custom.structural import validate_unique_lists, validate_value
 from orchestrator.apimachinery.field import Path
 
 ROOT = Path("spec")
 
 
 def told(value: Any, **schema: Any) -> list[str]:
-    return [str(fault) for fault in (*faults(value, schema, ROOT), *duplicates(value, schema, ROOT))]
+    return [str(fault) for fault in (*validate_value(value, schema, ROOT), *validate_unique_lists(value, schema, ROOT))]
 
 
 @pytest.mark.parametrize(
@@ -108,7 +108,7 @@ SERVICE = {
 )
 def test_an_update_keeps_what_was_invalid_before(new: dict[str, Any], invalid: list[str]) -> None:
     old = {"name": "long", "ports": [{"port": 1, "name": "b"}], "tags": ["xy"]}
-    assert [fault.field.removeprefix("spec.") for fault in faults(new, SERVICE, ROOT, old)] == invalid
+    assert [fault.field.removeprefix("spec.") for fault in validate_value(new, SERVICE, ROOT, old)] == invalid
 
 
 @pytest.mark.parametrize(

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.custom.vetting import vet
-from orchestrator.api.rules import rules
+from orchestrator.api.custom.vetting import validate_schema
+from orchestrator.api.rules import find_rules
 from orchestrator.apimachinery.field import Path
 from tests.api.custom.definitions import SCHEMA, definition
 
@@ -15,11 +15,11 @@ AT = Path("schema")
 
 
 def told(**properties: Any) -> list[str]:
-    return [str(each) for each in vet({"type": "object", "properties": properties}, AT)]
+    return [str(each) for each in validate_schema({"type": "object", "properties": properties}, AT)]
 
 
 def test_the_schema_of_the_tests_is_well() -> None:
-    assert vet(SCHEMA, AT) == []
+    assert validate_schema(SCHEMA, AT) == []
 
 
 @pytest.mark.parametrize(
@@ -30,7 +30,7 @@ def test_the_schema_of_the_tests_is_well() -> None:
     ],
 )
 def test_the_root_is_an_object(schema: dict[str, Any], text: str) -> None:
-    assert [str(each) for each in vet(schema, AT)] == [text]
+    assert [str(each) for each in validate_schema(schema, AT)] == [text]
 
 
 @pytest.mark.parametrize(
@@ -77,7 +77,7 @@ def test_rules_may_use_the_libraries_of_kubernetes(rule: str) -> None:
 
 def test_a_definition_is_vetted_when_it_is_made() -> None:
     bad = {"type": "object", "properties": {"a": {}}}
-    found = rules("apiextensions.k8s.io", "CustomResourceDefinition").validate(definition(schema=bad))
+    found = find_rules("apiextensions.k8s.io", "CustomResourceDefinition").validate(definition(schema=bad))
     wanted = "spec.versions[0].schema.openAPIV3Schema.properties[a].type"
     selected = "spec.versions[0].selectableFields[0].jsonPath"  # a field that the bad schema lacks
     assert [each.field for each in found] == [wanted, selected]
@@ -89,6 +89,6 @@ def test_a_pattern_has_to_be_one_of_go(pattern: str) -> None:
     declared = {"type": "object", "properties": {"a": {"type": "string"}}}
     nested = {**declared, "anyOf": [{"properties": {"a": {"pattern": pattern}}}]}
     for schema in ({"type": "object", "properties": {"a": text}}, nested):
-        [fault] = vet(schema, Path("schema"))
+        [fault] = validate_schema(schema, Path("schema"))
         assert fault.field.endswith("[a].pattern")
         assert "must be a valid regular expression, but isn't: error parsing regexp: " in fault.detail

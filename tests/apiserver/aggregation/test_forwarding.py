@@ -18,8 +18,8 @@ from yarl import URL
 
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.aggregation.front_proxy import CLIENT_NAME, FrontProxy
-from orchestrator.apiserver.aggregation.reading import read
-from orchestrator.apiserver.certs import make_ca, make_client, make_serving, server_context
+from orchestrator.apiserver.aggregation.reading import read_aggregated_document
+from orchestrator.apiserver.certs import make_ca, make_client_cert, make_serving_cert, server_context
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.client.protocol import Identity, Target
 from tests.apiserver.harness import ApiServerHarness
@@ -100,8 +100,8 @@ async def serving(tls: ssl.SSLContext) -> AsyncIterator[int]:
 async def start_aggregation(folder: Path, *, authorize: bool = False) -> AsyncIterator[AggregationHarness]:
     now = datetime.datetime.now(datetime.UTC)
     proxies, authority = make_ca(now, "proxies"), make_ca(now, "own")
-    client = make_client(proxies, now, CLIENT_NAME)
-    tls = server_context(make_serving(authority, now, ["sample-api.default.svc"]), proxies, folder)
+    client = make_client_cert(proxies, now, CLIENT_NAME)
+    tls = server_context(make_serving_cert(authority, now, ["sample-api.default.svc"]), proxies, folder)
     tls.verify_mode = ssl.CERT_REQUIRED
     config = ServerConfig(
         authorize=authorize, front_proxy=FrontProxy(proxies.certificate.decode(), client.certificate, client.key)
@@ -157,11 +157,13 @@ async def test_components_read_from_the_server_with_their_own_identity(tmp_path:
         await at.available()
         who, clock = Identity("system:serviceaccount:kube-system:reader", ("a",)), at.api.system.clock
         target = Target(GROUP, "v1alpha1", "flunders", "default", "*", "ripe/ness")
-        found = await read(at.api.api, who, at.proxy, clock, target, {"labelSelector": "a=b,c"})
+        found = await read_aggregated_document(at.api.api, who, at.proxy, clock, target, {"labelSelector": "a=b,c"})
         assert found["path"] == f"{FLUNDERS}/*/ripe%2Fness?labelSelector=a%3Db,c"
         assert found["remote"] == [["X-Remote-User", who.user], ["X-Remote-Group", "a"]]
         with pytest.raises(StatusError, match="service unavailable"):
-            await read(at.api.api, who, at.proxy, clock, Target("gone.example.com", "v1", "flunders"), {})
+            await read_aggregated_document(
+                at.api.api, who, at.proxy, clock, Target("gone.example.com", "v1", "flunders"), {}
+            )
 
 
 async def test_the_caller_needs_permission(tmp_path: Path) -> None:

@@ -15,7 +15,7 @@ import pytest
 from orchestrator.apiserver.audit.policy import read_policy
 from orchestrator.apiserver.audit.settings import AuditSettings, LogSettings
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.http.door import HttpDoor
+from orchestrator.apiserver.http.door import HttpServer
 from tests.apiserver.harness import ApiServerHarness, config_map, start_api_server
 
 pytestmark = pytest.mark.real_loop
@@ -43,7 +43,7 @@ async def served(folder: Path, *, authorize: bool = False) -> AsyncIterator[Serv
     audit = AuditSettings(read_policy(folder / "policy.yaml"), LogSettings(str(folder / "audit.log")))
     config = ServerConfig(authorize=authorize, audit=audit)
     async with start_api_server(config) as api:
-        made = HttpDoor(api.api, config)
+        made = HttpServer(api.api, config)
         actor = await api.system.spawn(partial(lambda: made), name="door")
         async with aiohttp.ClientSession(f"http://127.0.0.1:{made.port}") as session:
             yield Served(api, session)

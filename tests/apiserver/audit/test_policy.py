@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 import yaml
 
-from orchestrator.apiserver.audit.policy import Level, Policy, read_policy
-from orchestrator.apiserver.rbac import Attributes
+from orchestrator.apiserver.audit.policy import AuditLevel, Policy, read_policy
+from orchestrator.apiserver.rbac import RequestAttributes
 from orchestrator.client.protocol import Identity
 
 JANE = Identity("jane", ("dev", "system:authenticated"))
@@ -23,51 +23,51 @@ def policy(folder: Path, *rules: dict[str, Any], **more: Any) -> Policy:
 @pytest.mark.parametrize(
     ("rule", "asked", "matches"),
     [
-        ({}, Attributes("get", "", "v1", "pods"), True),
-        ({"users": ["jane"]}, Attributes("get", "", "v1", "pods"), True),
-        ({"users": ["joe"]}, Attributes("get", "", "v1", "pods"), False),
-        ({"userGroups": ["ops", "dev"]}, Attributes("get", "", "v1", "pods"), True),
-        ({"userGroups": ["ops"]}, Attributes("get", "", "v1", "pods"), False),
-        ({"verbs": ["create"]}, Attributes("get", "", "v1", "pods"), False),
-        ({"namespaces": ["a"]}, Attributes("get", "", "v1", "pods", "", "a"), True),
-        ({"namespaces": [""]}, Attributes("get", "", "v1", "nodes"), True),
-        ({"namespaces": ["a"]}, Attributes("get", "", "v1", "pods", "", "b"), False),
-        ({"namespaces": [""]}, Attributes("get", path="/metrics"), False),
-        ({"resources": [{"group": ""}]}, Attributes("get", "", "v1", "pods"), True),
-        ({"resources": [{"group": "apps"}]}, Attributes("get", "", "v1", "pods"), False),
-        ({"resources": [{"group": "*", "resources": ["pods"]}]}, Attributes("get", "x", "v1", "pods"), True),
-        ({"resources": [{"resources": ["pods"]}]}, Attributes("get", "", "v1", "pods", "log"), False),
-        ({"resources": [{"resources": ["pods/log"]}]}, Attributes("get", "", "v1", "pods", "log"), True),
-        ({"resources": [{"resources": ["pods/*"]}]}, Attributes("get", "", "v1", "pods", "log"), True),
-        ({"resources": [{"resources": ["*/log"]}]}, Attributes("get", "", "v1", "pods", "log"), True),
-        ({"resources": [{"resources": ["*"]}]}, Attributes("get", "", "v1", "pods", "log"), True),
+        ({}, RequestAttributes("get", "", "v1", "pods"), True),
+        ({"users": ["jane"]}, RequestAttributes("get", "", "v1", "pods"), True),
+        ({"users": ["joe"]}, RequestAttributes("get", "", "v1", "pods"), False),
+        ({"userGroups": ["ops", "dev"]}, RequestAttributes("get", "", "v1", "pods"), True),
+        ({"userGroups": ["ops"]}, RequestAttributes("get", "", "v1", "pods"), False),
+        ({"verbs": ["create"]}, RequestAttributes("get", "", "v1", "pods"), False),
+        ({"namespaces": ["a"]}, RequestAttributes("get", "", "v1", "pods", "", "a"), True),
+        ({"namespaces": [""]}, RequestAttributes("get", "", "v1", "nodes"), True),
+        ({"namespaces": ["a"]}, RequestAttributes("get", "", "v1", "pods", "", "b"), False),
+        ({"namespaces": [""]}, RequestAttributes("get", path="/metrics"), False),
+        ({"resources": [{"group": ""}]}, RequestAttributes("get", "", "v1", "pods"), True),
+        ({"resources": [{"group": "apps"}]}, RequestAttributes("get", "", "v1", "pods"), False),
+        ({"resources": [{"group": "*", "resources": ["pods"]}]}, RequestAttributes("get", "x", "v1", "pods"), True),
+        ({"resources": [{"resources": ["pods"]}]}, RequestAttributes("get", "", "v1", "pods", "log"), False),
+        ({"resources": [{"resources": ["pods/log"]}]}, RequestAttributes("get", "", "v1", "pods", "log"), True),
+        ({"resources": [{"resources": ["pods/*"]}]}, RequestAttributes("get", "", "v1", "pods", "log"), True),
+        ({"resources": [{"resources": ["*/log"]}]}, RequestAttributes("get", "", "v1", "pods", "log"), True),
+        ({"resources": [{"resources": ["*"]}]}, RequestAttributes("get", "", "v1", "pods", "log"), True),
         (
             {"resources": [{"resources": ["pods"], "resourceNames": ["a"]}]},
-            Attributes("get", "", "v1", "pods", "", "n", "b"),
+            RequestAttributes("get", "", "v1", "pods", "", "n", "b"),
             False,
         ),
-        ({"nonResourceURLs": ["/healthz*"]}, Attributes("get", path="/healthz/etcd"), True),
-        ({"nonResourceURLs": ["/healthz"]}, Attributes("get", path="/healthz/etcd"), False),
-        ({"nonResourceURLs": ["*"]}, Attributes("get", "", "v1", "pods"), False),
+        ({"nonResourceURLs": ["/healthz*"]}, RequestAttributes("get", path="/healthz/etcd"), True),
+        ({"nonResourceURLs": ["/healthz"]}, RequestAttributes("get", path="/healthz/etcd"), False),
+        ({"nonResourceURLs": ["*"]}, RequestAttributes("get", "", "v1", "pods"), False),
     ],
 )
-def test_a_rule_matches(tmp_path: Path, rule: dict[str, Any], asked: Attributes, matches: bool) -> None:
+def test_a_rule_matches(tmp_path: Path, rule: dict[str, Any], asked: RequestAttributes, matches: bool) -> None:
     found = policy(tmp_path, {"level": "Metadata", **rule}).decide(JANE, asked)
-    assert (found.level is Level.Metadata) is matches
+    assert (found.level is AuditLevel.Metadata) is matches
 
 
 def test_the_first_matching_rule_counts(tmp_path: Path) -> None:
     rules = [{"level": "None", "verbs": ["get"]}, {"level": "Request", "omitStages": ["RequestReceived"]}]
     made = policy(tmp_path, *rules, omitStages=["Panic"], omitManagedFields=True)
-    assert made.decide(JANE, Attributes("get", "", "v1", "pods")).level is Level.None_
-    found = made.decide(JANE, Attributes("list", "", "v1", "pods"))
-    assert (found.level, found.managed_fields) == (Level.Request, False)
+    assert made.decide(JANE, RequestAttributes("get", "", "v1", "pods")).level is AuditLevel.None_
+    found = made.decide(JANE, RequestAttributes("list", "", "v1", "pods"))
+    assert (found.level, found.managed_fields) == (AuditLevel.Request, False)
     assert found.omitted == {"Panic", "RequestReceived"}
 
 
 def test_nobody_matches_no_users(tmp_path: Path) -> None:
     made = policy(tmp_path, {"level": "None", "users": ["jane"]}, {"level": "Metadata"})
-    assert made.decide(None, Attributes("get", "", "v1", "pods")).level is Level.Metadata
+    assert made.decide(None, RequestAttributes("get", "", "v1", "pods")).level is AuditLevel.Metadata
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ import pytest
 import yaml
 from cryptography.hazmat.primitives.asymmetric import rsa
 
-from orchestrator.apiserver.authentication.configuration import load
+from orchestrator.apiserver.authentication.configuration import load_authentication_config
 from orchestrator.apiserver.config import ServerConfig
 from tests.apiserver.authentication.test_bootstrap_tokens import review
 from tests.apiserver.harness import start_api_server
@@ -49,7 +49,7 @@ def config(made: Outside, folder: Path, mappings: Any = None, **more: Any) -> Se
     entry = {"issuer": issuer, "claimMappings": mappings or USERNAME, **more}
     head = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthenticationConfiguration"}
     (folder / "authn.yaml").write_text(yaml.safe_dump({**head, "jwt": [entry]}))
-    return ServerConfig(authentication=load(folder / "authn.yaml"))
+    return ServerConfig(authentication=load_authentication_config(folder / "authn.yaml"))
 
 
 async def test_a_token_names_user_and_groups(issuer: Outside, tmp_path: Path) -> None:
@@ -157,5 +157,5 @@ def test_a_wrong_configuration_is_refused(tmp_path: Path, entry: dict[str, Any],
     head = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthenticationConfiguration"}
     (tmp_path / "a").write_text(yaml.safe_dump({**head, "jwt": [good | entry]}))
     with pytest.raises(ValueError) as refused:  # noqa: PT011 - the message is compared below
-        load(tmp_path / "a")
+        load_authentication_config(tmp_path / "a")
     assert why in str(refused.value)

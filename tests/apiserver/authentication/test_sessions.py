@@ -3,7 +3,7 @@ from orchestrator.apiserver.authentication.sessions import (
     LINK_SECONDS,
     MAX_LINKS,
     SESSION_SECONDS,
-    Sessions,
+    SessionIssuer,
 )
 from orchestrator.client.protocol import Identity
 
@@ -12,16 +12,16 @@ NOW = 1_800_000_000.0
 
 
 def test_a_link_becomes_a_session_of_the_same_identity() -> None:
-    sessions = Sessions(b"k" * 32)
-    opened = sessions.open(sessions.link(ANN, NOW), NOW + 1)
+    sessions = SessionIssuer(b"k" * 32)
+    opened = sessions.open(sessions.issue_login_code(ANN, NOW), NOW + 1)
     assert opened is not None
     assert (opened.user, opened.expires) == ("ann", NOW + 1 + SESSION_SECONDS)
-    assert sessions.identity(opened.token, NOW + 2) == ANN
+    assert sessions.verify_token(opened.token, NOW + 2) == ANN
 
 
 def test_a_link_works_once_and_for_a_minute() -> None:
-    sessions = Sessions(b"k" * 32)
-    used, old = sessions.link(ANN, NOW), sessions.link(ANN, NOW)
+    sessions = SessionIssuer(b"k" * 32)
+    used, old = sessions.issue_login_code(ANN, NOW), sessions.issue_login_code(ANN, NOW)
     assert sessions.open(used, NOW) is not None
     assert sessions.open(used, NOW) is None
     assert sessions.open(old, NOW + LINK_SECONDS) is None
@@ -29,8 +29,8 @@ def test_a_link_works_once_and_for_a_minute() -> None:
 
 
 def test_only_the_tab_that_used_a_link_may_ask_again() -> None:
-    sessions = Sessions(b"k" * 32)
-    code = sessions.link(ANN, NOW)
+    sessions = SessionIssuer(b"k" * 32)
+    code = sessions.issue_login_code(ANN, NOW)
     assert sessions.open(code, NOW, "first") is not None
     assert sessions.open(code, NOW, "other") is None
     assert sessions.open(code, NOW) is None
@@ -39,36 +39,36 @@ def test_only_the_tab_that_used_a_link_may_ask_again() -> None:
 
 
 def test_a_session_ends() -> None:
-    sessions = Sessions(b"k" * 32)
-    person = sessions.open(sessions.link(ANN, NOW), NOW)
-    account = sessions.open(sessions.link(Identity("system:serviceaccount:a:b"), NOW), NOW)
+    sessions = SessionIssuer(b"k" * 32)
+    person = sessions.open(sessions.issue_login_code(ANN, NOW), NOW)
+    account = sessions.open(sessions.issue_login_code(Identity("system:serviceaccount:a:b"), NOW), NOW)
     assert person is not None
     assert account is not None
-    assert sessions.identity(person.token, NOW + SESSION_SECONDS) is None
-    assert sessions.identity(account.token, NOW + ACCOUNT_SESSION_SECONDS - 1) is not None
-    assert sessions.identity(account.token, NOW + ACCOUNT_SESSION_SECONDS) is None
+    assert sessions.verify_token(person.token, NOW + SESSION_SECONDS) is None
+    assert sessions.verify_token(account.token, NOW + ACCOUNT_SESSION_SECONDS - 1) is not None
+    assert sessions.verify_token(account.token, NOW + ACCOUNT_SESSION_SECONDS) is None
 
 
 def test_a_token_of_another_cluster_or_a_changed_one_is_refused() -> None:
-    other, sessions = Sessions(b"o" * 32), Sessions(b"k" * 32)
-    foreign = other.open(other.link(ANN, NOW), NOW)
-    own = sessions.open(sessions.link(ANN, NOW), NOW)
+    other, sessions = SessionIssuer(b"o" * 32), SessionIssuer(b"k" * 32)
+    foreign = other.open(other.issue_login_code(ANN, NOW), NOW)
+    own = sessions.open(sessions.issue_login_code(ANN, NOW), NOW)
     assert foreign is not None
     assert own is not None
     head, body, _ = own.token.rsplit(".", 2)
     for token in (foreign.token, f"{head}.{body}.", "podium-session.", "podium-session.a.b.c"):
-        assert sessions.identity(token, NOW) is None
+        assert sessions.verify_token(token, NOW) is None
 
 
 def test_a_server_without_a_key_opens_no_session() -> None:
-    sessions = Sessions(None)
-    assert sessions.open(sessions.link(ANN, NOW), NOW) is None
-    assert sessions.identity("podium-session.a.b.c", NOW) is None
+    sessions = SessionIssuer(None)
+    assert sessions.open(sessions.issue_login_code(ANN, NOW), NOW) is None
+    assert sessions.verify_token("podium-session.a.b.c", NOW) is None
 
 
 def test_unused_links_are_bounded() -> None:
-    sessions = Sessions(b"k" * 32)
-    first = sessions.link(ANN, NOW)
-    last = [sessions.link(ANN, NOW) for _ in range(MAX_LINKS)][-1]
+    sessions = SessionIssuer(b"k" * 32)
+    first = sessions.issue_login_code(ANN, NOW)
+    last = [sessions.issue_login_code(ANN, NOW) for _ in range(MAX_LINKS)][-1]
     assert sessions.open(first, NOW) is None
     assert sessions.open(last, NOW) is not None

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 import yaml
 
-from orchestrator.apiserver.authorization.configuration import load
+from orchestrator.apiserver.authorization.configuration import load_authorization_config
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.client.protocol import Identity, Verb
 from tests.apiserver.harness import ApiServerHarness, body_of, request, start_api_server
@@ -36,7 +36,7 @@ def config(program: Outside, folder: Path, *others: Any, **more: Any) -> ServerC
     entries = [{"type": "Webhook", "name": "w", "webhook": webhook}, *others]
     head = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthorizationConfiguration"}
     (folder / "authz.yaml").write_text(yaml.safe_dump({**head, "authorizers": entries}))
-    return ServerConfig(authorizers=load(folder / "authz.yaml"))
+    return ServerConfig(authorizers=load_authorization_config(folder / "authz.yaml"))
 
 
 def rule(body: Any) -> Any:

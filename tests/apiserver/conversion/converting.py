@@ -18,7 +18,7 @@ import msgspec
 import orjson
 from aiohttp import web
 
-from orchestrator.apiserver.certs import Pair, make_ca, make_serving
+from orchestrator.apiserver.certs import CertKeyPair, make_ca, make_serving_cert
 from orchestrator.client.protocol import Options, PatchType, Request, Response, Verb
 from tests.apiserver.harness import ApiServerHarness, request
 
@@ -46,7 +46,7 @@ def convert(obj: Object, wanted: str) -> Object:
 class ConversionProgram:
     """A conversion webhook. ``asked`` has the received requests; ``answer`` returns the response, without its uid."""
 
-    def __init__(self, authority: Pair) -> None:
+    def __init__(self, authority: CertKeyPair) -> None:
         self.port = 0
         self.authority = authority
         self.asked: list[Object] = []
@@ -74,7 +74,7 @@ class ConversionProgram:
 async def conversion_program(folder: Path) -> AsyncIterator[ConversionProgram]:
     now = datetime.datetime.now(datetime.UTC)
     authority = make_ca(now)
-    make_serving(authority, now, ("127.0.0.1",)).save(folder, "webhook")
+    make_serving_cert(authority, now, ("127.0.0.1",)).save(folder, "webhook")
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(folder / "webhook.crt", folder / "webhook.key")
     made = ConversionProgram(authority)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.apiserver.conversion.converter import MAX_OBJECTS, MAX_REVIEW_BYTES, parts
+from orchestrator.apiserver.conversion.converter import MAX_OBJECTS, MAX_REVIEW_BYTES, split_into_reviews
 
 
 @pytest.mark.parametrize(
@@ -18,6 +18,6 @@ from orchestrator.apiserver.conversion.converter import MAX_OBJECTS, MAX_REVIEW_
     ],
 )
 def test_a_review_has_a_bounded_size(sizes: list[int], lengths: list[int]) -> None:
-    found = list(parts(sizes))
+    found = list(split_into_reviews(sizes))
     assert [len(part) for part in found] == lengths
     assert [place for part in found for place in part] == list(range(len(sizes)))

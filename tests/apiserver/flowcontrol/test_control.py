@@ -11,7 +11,7 @@ import pytest
 from actors import System
 from orchestrator.apiserver.bootstrap.flow_control import AUTO_UPDATE
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.http.door import HttpDoor
+from orchestrator.apiserver.http.door import HttpServer
 from orchestrator.apiserver.server import ApiServer
 from orchestrator.client.protocol import Identity
 from orchestrator.store.memory_log import MemoryLog
@@ -50,7 +50,7 @@ LEVELS = "prioritylevelconfigurations"
 
 @pytest.mark.parametrize("path", ["/version", "/api/v1/namespaces", "/api/v1/pods?watch=true&timeoutSeconds=1"])
 async def test_a_response_names_schema_and_level(api: ApiServerHarness, path: str) -> None:
-    made = HttpDoor(api.api, ServerConfig(authorize=False))
+    made = HttpServer(api.api, ServerConfig(authorize=False))
     actor = await api.system.spawn(partial(lambda: made), name="door")
     uids = await add(api, "jane", 10)
     async with aiohttp.ClientSession(f"http://127.0.0.1:{made.port}") as session:

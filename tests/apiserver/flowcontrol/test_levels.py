@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.apiserver.flowcontrol.levels import Level, Levels, dealt
+from orchestrator.apiserver.flowcontrol.levels import PriorityLevel, PriorityLevelSet, deal_hand
 
 
 def level(name: str, shares: int, *, queues: int = 0, hand: int = 1, length: int = 2, **more: Any) -> dict[str, Any]:
@@ -18,13 +18,13 @@ def level(name: str, shares: int, *, queues: int = 0, hand: int = 1, length: int
     return {"metadata": {"name": name, "uid": name}, "spec": {"type": "Limited", "limited": limited}}
 
 
-def made(total: int, *objects: dict[str, Any]) -> Levels:
-    levels = Levels(total)
+def made(total: int, *objects: dict[str, Any]) -> PriorityLevelSet:
+    levels = PriorityLevelSet(total)
     levels.configure(objects)
     return levels
 
 
-def taken(levels: Levels, name: str) -> list[Level]:
+def taken(levels: PriorityLevelSet, name: str) -> list[PriorityLevel]:
     """All seats that the level gets at once."""
     found = []
     while (seat := levels.take_nowait(levels.by_name[name])) is not None:
@@ -52,13 +52,13 @@ async def test_a_lent_seat_returns_to_its_level_first() -> None:
     assert (own, lent) == (b, a)
     waiting = [asyncio.create_task(levels.take(one, "f")) for one in (b, a)]
     await asyncio.sleep(0)
-    levels.give(lent, b)
+    levels.release(lent, b)
     assert await waiting[1] is a
     assert [task.done() for task in waiting] == [False, True]
-    levels.give(own, b)
+    levels.release(own, b)
     assert await waiting[0] is b
-    levels.give(b, b)
-    levels.give(a, a)
+    levels.release(b, b)
+    levels.release(a, a)
     assert (a.running, b.running, a.lent, b.borrowed) == (0, 0, 0, 0)
 
 
@@ -71,14 +71,14 @@ async def test_a_flood_of_one_flow_leaves_others_their_turn() -> None:
     async def ask(flow: str) -> None:
         held = await levels.take(a, flow)
         order.append(flow)
-        levels.give(held, a)
+        levels.release(held, a)
 
     tasks = [asyncio.create_task(ask("flood")) for _ in range(30)]
     await asyncio.sleep(0)
     tasks.append(asyncio.create_task(ask("one")))
     await asyncio.sleep(0)
     assert seat is not None
-    levels.give(seat, a)
+    levels.release(seat, a)
     await asyncio.gather(*tasks)
     assert order.index("one") <= 3
 
@@ -96,7 +96,7 @@ async def test_a_full_queue_and_a_level_without_queues_refuse() -> None:
         assert (refused.value.code, refused.value.status["details"]["retryAfterSeconds"]) == (429, 1)
     first.cancel()
     await asyncio.gather(first, return_exceptions=True)
-    levels.give(a, a)
+    levels.release(a, a)
     assert levels.take_nowait(a) is a, "who gave up holds no seat"
 
 
@@ -115,7 +115,7 @@ def test_an_exempt_level_has_no_limit() -> None:
 
 
 def test_a_flow_is_always_dealt_the_same_hand() -> None:
-    hand = dealt("jane", 64, 6)
-    assert hand == dealt("jane", 64, 6)
+    hand = deal_hand("jane", 64, 6)
+    assert hand == deal_hand("jane", 64, 6)
     assert len(set(hand)) == 6
-    assert set(dealt("jane", 3, 6)) == {0, 1, 2}
+    assert set(deal_hand("jane", 3, 6)) == {0, 1, 2}

@@ -2,15 +2,15 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.apiserver.bootstrap.flow_control import flow_control
-from orchestrator.apiserver.flowcontrol.schemas import choose, read_schema
-from orchestrator.apiserver.rbac import Attributes
+from orchestrator.apiserver.bootstrap.flow_control import build_flow_control_objects
+from orchestrator.apiserver.flowcontrol.schemas import match_flow_schema, read_schema
+from orchestrator.apiserver.rbac import RequestAttributes
 from orchestrator.client.protocol import Identity
 
-SCHEMAS = sorted(read_schema(obj) for obj in flow_control() if obj["kind"] == "FlowSchema")
+SCHEMAS = sorted(read_schema(obj) for obj in build_flow_control_objects() if obj["kind"] == "FlowSchema")
 EVERYBODY = "system:authenticated"
-LEASE = Attributes("update", "coordination.k8s.io", "v1", "leases", "", "kube-system", "x")
-PODS = Attributes("list", "", "v1", "pods")
+LEASE = RequestAttributes("update", "coordination.k8s.io", "v1", "leases", "", "kube-system", "x")
+PODS = RequestAttributes("list", "", "v1", "pods")
 
 
 def account(namespace: str) -> Identity:
@@ -23,8 +23,8 @@ def account(namespace: str) -> Identity:
     [
         (Identity("root", ("system:masters", EVERYBODY)), PODS, "exempt", ""),
         (Identity("jane", (EVERYBODY,)), PODS, "global-default", "jane"),
-        (Identity("jane", (EVERYBODY,)), Attributes("get", path="/healthz"), "probes", ""),
-        (Identity("jane", (EVERYBODY,)), Attributes("get", path="/version"), "global-default", "jane"),
+        (Identity("jane", (EVERYBODY,)), RequestAttributes("get", path="/healthz"), "probes", ""),
+        (Identity("jane", (EVERYBODY,)), RequestAttributes("get", path="/version"), "global-default", "jane"),
         (account("kube-system"), LEASE, "system-leader-election", "system:serviceaccount:kube-system:a"),
         (account("kube-system"), PODS, "kube-system-service-accounts", ""),
         (account("default"), LEASE, "service-accounts", "system:serviceaccount:default:a"),
@@ -32,10 +32,10 @@ def account(namespace: str) -> Identity:
         (Identity("system:node:n", ("system:nodes",)), PODS, "system-nodes", "system:node:n"),
     ],
 )
-def test_the_default_schemas_tell_requests_apart(who: Identity, asked: Attributes, name: str, flow: str) -> None:
-    found = choose(SCHEMAS, who, asked)
+def test_the_default_schemas_tell_requests_apart(who: Identity, asked: RequestAttributes, name: str, flow: str) -> None:
+    found = match_flow_schema(SCHEMAS, who, asked)
     assert found is not None
-    assert (found.name, found.flow(who, asked)) == (name, flow)
+    assert (found.name, found.get_flow_name(who, asked)) == (name, flow)
 
 
 def test_a_rule_may_be_for_namespaces_or_for_cluster_scoped_objects() -> None:
@@ -43,6 +43,6 @@ def test_a_rule_may_be_for_namespaces_or_for_cluster_scoped_objects() -> None:
     rules = [{"subjects": [{"kind": "User", "user": {"name": "*"}}], "resourceRules": [rule]}]
     schema = read_schema({"metadata": {"name": "s"}, "spec": {"rules": rules}})
     who = Identity("jane")
-    assert choose([schema], who, Attributes("get", "", "v1", "pods", "", "a"))
-    assert not choose([schema], who, Attributes("get", "", "v1", "pods", "", "b"))
-    assert not choose([schema], who, Attributes("get", "", "v1", "nodes"))
+    assert match_flow_schema([schema], who, RequestAttributes("get", "", "v1", "pods", "", "a"))
+    assert not match_flow_schema([schema], who, RequestAttributes("get", "", "v1", "pods", "", "b"))
+    assert not match_flow_schema([schema], who, RequestAttributes("get", "", "v1", "nodes"))

@@ -10,9 +10,9 @@ from typing import Any
 import orjson
 import pytest
 
-from orchestrator.api.schema import schema
+from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.encoded import encode
-from orchestrator.apiserver.http.answers import GZIP_FROM_BYTES, LIST_ITEMS, View, answer
+from orchestrator.apiserver.http.answers import GZIP_FROM_BYTES, LIST_ITEMS, ResponseFormat, build_http_response
 from orchestrator.apiserver.http.jsoncache import JsonCache, to_json
 from orchestrator.apiserver.http.negotiation import JSON, MediaType
 from orchestrator.apiserver.http.tables import partial_of
@@ -39,7 +39,7 @@ class Machine:
         return function(*args)
 
 
-async def written(view: View, machine: Machine) -> tuple[Any, int]:
+async def written(view: ResponseFormat, machine: Machine) -> tuple[Any, int]:
     """The body of the response, and how often another task ran meanwhile."""
     turns = 0
 
@@ -49,10 +49,10 @@ async def written(view: View, machine: Machine) -> tuple[Any, int]:
             turns += 1
             await asyncio.sleep(0)
 
-    resource = schema().resource("", "v1", "configmaps")
+    resource = load_schema().resource("", "v1", "configmaps")
     assert resource is not None
     task = asyncio.create_task(other())
-    made = await answer(listing(), view, resource, JsonCache(), 0.0, machine.blocking)
+    made = await build_http_response(listing(), view, resource, JsonCache(), 0.0, machine.blocking)
     task.cancel()
     assert isinstance(made.body, bytes)
     packed = made.headers.get("Content-Encoding") == "gzip"
@@ -62,7 +62,7 @@ async def written(view: View, machine: Machine) -> tuple[Any, int]:
 @pytest.mark.parametrize("form", ["", "Table"])
 async def test_a_list_is_written_in_pieces_and_is_whole(form: str) -> None:
     machine = Machine()
-    body, turns = await written(View(MediaType(JSON, {"as": form, "v": "v1"} if form else {})), machine)
+    body, turns = await written(ResponseFormat(MediaType(JSON, {"as": form, "v": "v1"} if form else {})), machine)
     found = [row["object"]["metadata"]["name"] for row in body["rows"]] if form else None
     assert (found or [item["metadata"]["name"] for item in body["items"]]) == [f"c-{n}" for n in range(ITEMS)]
     assert turns >= ITEMS // LIST_ITEMS
@@ -71,7 +71,7 @@ async def test_a_list_is_written_in_pieces_and_is_whole(form: str) -> None:
 
 async def test_a_large_answer_is_compressed_beside_the_loop() -> None:
     machine = Machine()
-    body, _ = await written(View(MediaType(JSON, {}), gzip=True), machine)
+    body, _ = await written(ResponseFormat(MediaType(JSON, {}), gzip=True), machine)
     assert len(orjson.dumps(body)) > GZIP_FROM_BYTES
     assert len(body["items"]) == ITEMS
     assert machine.blocked == 1

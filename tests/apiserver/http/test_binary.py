@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from orchestrator.api import protobuf
-from orchestrator.api.custom.definition import resources_of
+from orchestrator.api.custom.definition import build_served_resources
 from orchestrator.api.protobuf import decode_message
-from orchestrator.api.schema import schema
+from orchestrator.api.schema import load_schema
 from orchestrator.apiserver.http.binary import has_protobuf
 from orchestrator.apiserver.http.negotiation import PROTOBUF, parse_media_type
 from tests.api.custom.definitions import definition
@@ -47,7 +47,7 @@ async def test_watch_events_are_frames() -> None:
 
 async def next_event(content: Any) -> tuple[str, Any]:
     [size] = struct.unpack(">I", await content.readexactly(4))
-    event = decode_message(await content.readexactly(size), schema().type("", "v1", "WatchEvent"))
+    event = decode_message(await content.readexactly(size), load_schema().type("", "v1", "WatchEvent"))
     return event["type"], event["object"]
 
 
@@ -61,6 +61,6 @@ async def test_json_is_preferred_and_tables_have_no_message() -> None:
 
 
 def test_of_custom_objects_only_the_metadata_has_a_message() -> None:
-    resource = resources_of(definition())[0]
+    resource = build_served_resources(definition())[0]
     assert has_protobuf(resource, parse_media_type(f"{PROTOBUF};as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"))
     assert not has_protobuf(resource, parse_media_type(PROTOBUF))

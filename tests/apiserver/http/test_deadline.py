@@ -3,7 +3,7 @@ from __future__ import annotations
 import pytest
 
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.apiserver.http.deadline import go_duration, timeout_seconds
+from orchestrator.apiserver.http.deadline import parse_go_duration, parse_timeout
 
 
 @pytest.mark.parametrize(
@@ -11,7 +11,7 @@ from orchestrator.apiserver.http.deadline import go_duration, timeout_seconds
     [("", 60), ("0", 60), ("0s", 60), ("3m", 60), ("-5s", 60), ("1.5s", 1.5), ("250ms", 0.25), ("0m30s", 30)],
 )
 def test_a_client_may_shorten_the_timeout(text: str, seconds: float) -> None:
-    assert timeout_seconds(text) == seconds
+    assert parse_timeout(text) == seconds
 
 
 @pytest.mark.parametrize(
@@ -25,9 +25,9 @@ def test_a_client_may_shorten_the_timeout(text: str, seconds: float) -> None:
 )
 def test_other_texts_are_refused_in_the_words_of_go(text: str, why: str) -> None:
     with pytest.raises(StatusError) as refused:
-        timeout_seconds(text)
+        parse_timeout(text)
     assert refused.value.message == f"invalid timeout specified in the request URL - time: {why}"
 
 
 def test_parts_add_up() -> None:
-    assert go_duration("-1h2m3.5s") == -3723.5
+    assert parse_go_duration("-1h2m3.5s") == -3723.5

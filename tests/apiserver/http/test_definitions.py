@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.custom.catalog import Catalog
-from orchestrator.api.schema import schema
-from orchestrator.apimachinery.copying import deep
+from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.api.schema import load_schema
+from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.http.plain import Document, plain_document
+from orchestrator.apiserver.http.plain import Document, find_api_document
 from tests.api.custom.definitions import definition
 from tests.apiserver.harness import define
 from tests.apiserver.http.test_door import start_http_server
@@ -39,7 +39,7 @@ async def test_a_watch_ends_when_its_version_is_served_no_more() -> None:
             await api.patch("customresourcedefinitions", NAME, {"metadata": {"labels": {"a": "b"}}})
             await api.create("widgets", {"metadata": {"name": "b"}})
             assert json.loads(await second.content.readline())["type"] == "ADDED", "a change of metadata ends no watch"
-            versions = deep(WIDGETS["spec"]["versions"])
+            versions = deep_copy(WIDGETS["spec"]["versions"])
             versions[1]["served"] = False
             await api.patch("customresourcedefinitions", NAME, {"spec": {"versions": versions}})
             assert await read(second) == []
@@ -60,11 +60,11 @@ async def test_a_watch_ends_with_its_definition() -> None:
 
 
 def test_only_the_current_documents_are_kept() -> None:
-    catalog = Catalog(schema())
+    catalog = ResourceCatalog(load_schema())
     config = ServerConfig()
 
     def openapi(path: str) -> Document:
-        found = plain_document(path, "application/json", config, "", catalog)
+        found = find_api_document(path, "application/json", config, "", catalog)
         assert found is not None
         return found
 
@@ -81,7 +81,7 @@ def test_only_the_current_documents_are_kept() -> None:
 
 async def test_a_deprecated_version_warns() -> None:
     async with start_http_server() as (session, api):
-        changed = deep(WIDGETS)
+        changed = deep_copy(WIDGETS)
         changed["spec"]["versions"][0]["deprecated"] = True
         await define(api, changed)
         path = "/apis/example.com/{}/namespaces/default/widgets"

@@ -9,8 +9,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from orchestrator.apimachinery.encoded import encode
-from orchestrator.apimachinery.field_sets import in_order
-from orchestrator.apiserver.http.jsoncache import JsonCache, _of_status, ordered, to_json
+from orchestrator.apimachinery.field_sets import sort_field_set
+from orchestrator.apiserver.http.jsoncache import JsonCache, _encode_status, put_type_meta_first, to_json
 
 META: dict[str, Any] = {"name": "web", "labels": {"a": "ü"}}
 MANAGED = [{"manager": "ü", "fieldsV1": {"f:a": {}}}, {"manager": "b", "subresource": "status"}]
@@ -33,7 +33,7 @@ MANAGED = [{"manager": "ü", "fieldsV1": {"f:a": {}}}, {"manager": "b", "subreso
 )
 def test_what_is_put_together_is_what_would_be_written_whole(obj: dict[str, Any], revision: int) -> None:
     encoded = encode(obj, revision)
-    assert to_json(encoded) == orjson.dumps(ordered(encoded.decode()))
+    assert to_json(encoded) == orjson.dumps(put_type_meta_first(encoded.decode()))
 
 
 LIST_KEYS = st.fixed_dictionaries({"name": st.one_of(st.text(max_size=4), st.integers(-5, 500), st.booleans())})
@@ -52,7 +52,7 @@ def test_managed_fields_are_in_the_order_of_kubernetes(fields: dict[str, Any]) -
     entry = {"manager": "kubelet", "fieldsType": "FieldsV1", "fieldsV1": fields}
     obj = {"metadata": {"name": "a", "managedFields": [entry]}}
     found = orjson.loads(to_json(encode(obj)))["metadata"]["managedFields"][0]["fieldsV1"]
-    assert orjson.dumps(found) == orjson.dumps(in_order(fields))
+    assert orjson.dumps(found) == orjson.dumps(sort_field_set(fields))
 
 
 def test_the_answer_of_a_dry_run_is_not_that_of_the_stored_object_of_its_revision() -> None:
@@ -66,7 +66,7 @@ def test_cached_text_takes_no_more_memory_than_its_length() -> None:
     statuses = [encode({"kind": "Pod", "status": {"message": f"{number:01000}"}}).status for number in range(99)]
     tracemalloc.start()
     try:
-        texts = [_of_status(each) for each in statuses]
+        texts = [_encode_status(each) for each in statuses]
         held, _ = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()

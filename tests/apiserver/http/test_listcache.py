@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from orchestrator.api.schema import schema
+from orchestrator.api.schema import load_schema
 from orchestrator.apiserver.http.jsoncache import JsonCache
 from orchestrator.apiserver.http.listcache import MIN_BYTES, ListCache
 from orchestrator.client.protocol import Request, Target, Verb
@@ -52,12 +52,12 @@ async def test_lists_follow_random_changes():
 
 
 def test_the_list_that_was_not_asked_for_the_longest_is_dropped():
-    cache, pods = ListCache(3 * MIN_BYTES), schema().resource("", "v1", "pods")
+    cache, pods = ListCache(3 * MIN_BYTES), load_schema().resource("", "v1", "pods")
 
     def entry(namespace):
-        return cache.entry(Request(Verb.LIST, Target("", "v1", "pods", namespace)), pods)
+        return cache.get_entry(Request(Verb.LIST, Target("", "v1", "pods", namespace)), pods)
 
     for namespace in "abac":
-        entry(namespace).keep((1, 1), bytes(MIN_BYTES))
-    entry("d").keep((1, 1), bytes(4 * MIN_BYTES))
-    assert [namespace for namespace in "abcd" if entry(namespace).kept] == ["a", "c"]
+        entry(namespace).store((1, 1), bytes(MIN_BYTES))
+    entry("d").store((1, 1), bytes(4 * MIN_BYTES))
+    assert [namespace for namespace in "abcd" if entry(namespace).cached] == ["a", "c"]

@@ -1,19 +1,19 @@
 from __future__ import annotations
 
 from orchestrator.apiserver.http import measures
-from orchestrator.apiserver.http.measures import Requests
-from orchestrator.apiserver.kubelets.exposition import expose
+from orchestrator.apiserver.http.measures import RequestMetrics
+from orchestrator.apiserver.kubelets.exposition import encode_metrics
 
 GET = ("get", "apps", "v1", "deployments", "scale")
 LABELS = 'resource="deployments",subresource="scale",verb="GET",version="v1"'
 
 
-def render_lines(requests: Requests) -> list[str]:
-    return expose(requests.collect_metrics()).decode().splitlines()
+def render_lines(requests: RequestMetrics) -> list[str]:
+    return encode_metrics(requests.collect_metrics()).decode().splitlines()
 
 
 def test_requests_are_counted_by_code_and_timed_without_it() -> None:
-    requests = Requests()
+    requests = RequestMetrics()
     for code, seconds in ((200, 0.01), (404, 0.3)):
         requests.observe((*GET, code), seconds)
     lines = render_lines(requests)
@@ -25,7 +25,7 @@ def test_requests_are_counted_by_code_and_timed_without_it() -> None:
 
 
 def test_series_without_end_become_one() -> None:
-    requests = Requests()
+    requests = RequestMetrics()
     for number in range(measures.MAX_SERIES + 5):
         requests.observe(("get", "", "v1", f"r{number}", "", 200), 1.0)
     found = [line for line in render_lines(requests) if line.startswith("apiserver_request_total")]

@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.apiserver.http.paths import resource_path
+from orchestrator.apiserver.http.paths import parse_resource_path
 from orchestrator.client.protocol import Target
 
 
@@ -18,18 +18,18 @@ from orchestrator.client.protocol import Target
     ],
 )
 def test_a_path_names_a_resource(path: str, target: Target) -> None:
-    found = resource_path(path)
+    found = parse_resource_path(path)
     assert found is not None
     assert found.target == target
 
 
 @pytest.mark.parametrize("rest", ["", "/", "/a/b", "/a/proxy/b/"])
 def test_a_proxied_path_keeps_its_rest(rest: str) -> None:
-    found = resource_path(f"/api/v1/namespaces/proxy/pods/https:p:443/proxy{rest}")
+    found = parse_resource_path(f"/api/v1/namespaces/proxy/pods/https:p:443/proxy{rest}")
     assert found is not None
     assert (found.target, found.rest) == (Target("", "v1", "pods", "proxy", "https:p:443", "proxy"), rest)
 
 
 @pytest.mark.parametrize("path", ["/", "/version", "/api/v1", "/apis", "/apis/apps/v1", "/openapi/v3/apis/apps/v1"])
 def test_other_paths_are_no_resources(path: str) -> None:
-    assert resource_path(path) is None
+    assert parse_resource_path(path) is None

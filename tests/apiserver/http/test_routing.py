@@ -3,14 +3,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from orchestrator.api.schema import schema
+from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.http.door import HttpDoor
+from orchestrator.apiserver.http.door import HttpServer
 from orchestrator.apiserver.http.routing import ANY_METHOD, CORE_RESOURCES, Access, Middleware, Route, Router
 from orchestrator.ui.routes import list_ui_routes
 
-ROUTES = HttpDoor(None, ServerConfig(), report=dict, extra_routes=list_ui_routes()).list_routes()
+ROUTES = HttpServer(None, ServerConfig(), report=dict, extra_routes=list_ui_routes()).list_routes()
 PATTERN_ROUTER = Router([route._replace(methods=ANY_METHOD, handler=route.pattern) for route in ROUTES], [])
 """A router that returns the pattern of the matching route in place of its handler."""
 
@@ -44,7 +44,7 @@ def test_only_the_web_page_and_the_cluster_document_are_public():
 
 
 def test_every_proxy_subresource_has_a_route():
-    plurals = {resource.plural for resource in schema().served if "proxy" in resource.subresources}
+    plurals = {resource.plural for resource in load_schema().served if "proxy" in resource.subresources}
     assert plurals == {route.pattern.split("/")[-4] for route in ROUTES if "/proxy/" in route.pattern}
 
 

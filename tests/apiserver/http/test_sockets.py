@@ -5,7 +5,7 @@ import json
 import aiohttp
 import pytest
 
-from orchestrator.apiserver.http.sockets import offered
+from orchestrator.apiserver.http.sockets import offered_subprotocols
 from tests.apiserver.harness import config_map
 from tests.apiserver.http.test_door import door, fetch, start_http_server
 
@@ -28,8 +28,8 @@ async def test_a_watch_sends_each_event_as_a_text_message() -> None:
 
 def test_the_protocol_with_the_token_is_not_offered_back() -> None:
     offer = "base64url.bearer.authorization.k8s.io.eA, binary.k8s.io"
-    assert offered({"Sec-WebSocket-Protocol": offer}) == ["binary.k8s.io"]
-    assert offered({}) == []
+    assert offered_subprotocols({"Sec-WebSocket-Protocol": offer}) == ["binary.k8s.io"]
+    assert offered_subprotocols({}) == []
 
 
 async def test_a_watch_from_an_expired_revision_sends_an_error_event() -> None:

@@ -9,21 +9,21 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from orchestrator.apiserver.kubelets.container_metrics import container_metrics
 from orchestrator.apiserver.kubelets.pod_metrics import kubelet_metrics, resource_metrics
-from orchestrator.apiserver.kubelets.summary import summary
+from orchestrator.apiserver.kubelets.summary import build_summary
 from orchestrator.client.node_usage import (
+    CgroupStats,
+    ContainerTermination,
     ContainerUsage,
-    Details,
-    Disk,
+    FilesystemStats,
+    InterfaceStats,
     MachineUsage,
     NodeUsage,
     PodUsage,
-    Termination,
-    Traffic,
     VolumeUsage,
 )
 
 CONTAINER = {"container": "c", "namespace": "default", "pod": "web"}
-DETAILS = Details(memory_usage_bytes=2048, rss_bytes=512, throttled_nanoseconds=3_000_000_000)
+DETAILS = CgroupStats(memory_usage_bytes=2048, rss_bytes=512, throttled_nanoseconds=3_000_000_000)
 USAGE = NodeUsage(
     "here",
     1000.25,
@@ -35,7 +35,7 @@ USAGE = NodeUsage(
             "web",
             "u1",
             [ContainerUsage("c", 2_000_000_000, 1024, 900.5, DETAILS)],
-            (Traffic("eth0", received_bytes=7, sent_errors=1),),
+            (InterfaceStats("eth0", received_bytes=7, sent_errors=1),),
         )
     ],
     MachineUsage(
@@ -43,11 +43,11 @@ USAGE = NodeUsage(
         4096,
         cores=2,
         memory_capacity_bytes=8192,
-        disk=Disk(100, 40, 50, 10, 4),
+        disk=FilesystemStats(100, 40, 50, 10, 4),
         inactive_file_bytes=100,
         rss_bytes=3000,
     ),
-    (VolumeUsage("u1", "data", "default", "db", Disk(200, 80, 120, 10, 4)),),
+    (VolumeUsage("u1", "data", "default", "db", FilesystemStats(200, 80, 120, 10, 4)),),
 )
 POD: dict[str, Any] = {
     "metadata": {"name": "web", "namespace": "default", "uid": "u1"},
@@ -92,14 +92,14 @@ def test_a_claim_that_fills_up_is_seen() -> None:
 
 
 def test_the_ends_of_containers_have_their_kind_code_and_reason() -> None:
-    usage = msgspec.structs.replace(USAGE, terminations=((Termination("init_container", 1, "Error"), 2),))
+    usage = msgspec.structs.replace(USAGE, terminations=((ContainerTermination("init_container", 1, "Error"), 2),))
     labels = {"container_type": "init_container", "exit_code": "1", "reason": "Error"}
     assert series(kubelet_metrics(usage, []))["kubelet_terminated_containers_total"] == (labels, 2.0, None)
 
 
 def test_the_summary_has_totals_and_current_rates() -> None:
     rate = {"containers": [{"name": "c", "usage": {"cpu": "250m", "memory": "1Ki"}}]}
-    found = summary(USAGE, [POD], {("default", "web"): rate})
+    found = build_summary(USAGE, [POD], {("default", "web"): rate})
     [pod] = found["pods"]
     assert (pod["cpu"]["usageNanoCores"], pod["cpu"]["usageCoreNanoSeconds"]) == (250_000_000, 2_000_000_000)
     assert pod["containers"][0]["memory"]["rssBytes"] == 512

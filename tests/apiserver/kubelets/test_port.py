@@ -15,12 +15,12 @@ import aiohttp
 import pytest
 
 from actors import temporary
-from orchestrator.apiserver.certs import make_ca, make_client, make_serving, server_context
+from orchestrator.apiserver.certs import make_ca, make_client_cert, make_serving_cert, server_context
 from orchestrator.apiserver.door_messages import Backend
 from orchestrator.apiserver.kubelets.port import KubeletPort
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES, PODS, SERVICEACCOUNTS, Kind
-from orchestrator.composition.identities import node
+from orchestrator.composition.identities import build_node_identity
 from tests.apiserver.kubelet import StreamKubelet
 from tests.controllers.control_plane import start_control_plane
 
@@ -59,15 +59,15 @@ class KubeletPortHarness(NamedTuple):
 async def start_kubelet_port(folder: Path) -> AsyncIterator[KubeletPortHarness]:
     now = datetime.datetime.now(datetime.UTC)
     ca = make_ca(now)
-    make_client(ca, now, "root", ["system:masters"]).save(folder, "admin")
-    tls = partial(server_context, make_serving(ca, now, [LOOPBACK]), ca, folder)
+    make_client_cert(ca, now, "root", ["system:masters"]).save(folder, "admin")
+    tls = partial(server_context, make_serving_cert(ca, now, [LOOPBACK]), ca, folder)
     admin, anybody = (ssl.create_default_context(cadata=ca.certificate.decode()) for _ in range(2))
     admin.load_cert_chain(folder / "admin.crt", folder / "admin.key")
     async with start_control_plane() as at:
         kubelet = await at.system.spawn(StreamKubelet)
         with socket.create_server((LOOPBACK, 0)) as listener:
             listener.setblocking(False)
-            backend, client = Backend(node="here", kubelet=kubelet), at.client_of(node("here"))
+            backend, client = Backend(node="here", kubelet=kubelet), at.client_of(build_node_identity("here"))
             port = await at.system.spawn(KubeletPort, at.api, client, backend, listener, tls, restart=temporary)
             await add_pod(at.client)
             async with aiohttp.ClientSession(f"https://{LOOPBACK}:{listener.getsockname()[1]}") as session:

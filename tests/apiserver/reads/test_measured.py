@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from orchestrator.api.usage import Amount, Measure, Measured, Usage
+from orchestrator.api.usage import Measurement, ResourceAmount, Usage, UsageProvider
 from orchestrator.client.protocol import Options, Request, Response, Target, Verb
 from tests.apiserver.harness import ApiServerHarness, body_of, pod, start_api_server
 
-MEASURED = Measured(1_000_000.0, 15.0, {"c": Amount(250_000_000, 3 * 1024 * 1024 + 5)})
+MEASURED = Measurement(1_000_000.0, 15.0, {"c": ResourceAmount(250_000_000, 3 * 1024 * 1024 + 5)})
 
 
 async def measure() -> Usage:
@@ -17,7 +17,7 @@ async def measure() -> Usage:
 
 
 @asynccontextmanager
-async def start_measured_server(source: Measure | None = measure) -> AsyncIterator[ApiServerHarness]:
+async def start_measured_server(source: UsageProvider | None = measure) -> AsyncIterator[ApiServerHarness]:
     async with start_api_server(measure=source) as api:
         for name in ("one", "two"):
             await api.create("pods", pod() | {"metadata": {"name": name, "labels": {"app": name}}})

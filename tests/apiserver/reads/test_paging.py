@@ -3,12 +3,12 @@ from __future__ import annotations
 import pytest
 
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.apiserver.reads.paging import Page, decode_token, encode_token
+from orchestrator.apiserver.reads.paging import PagePosition, decode_token, encode_token
 
 
 def test_a_token_says_where_to_go_on() -> None:
     token = encode_token(7, "core/pods/a/x", "core/pods/")
-    assert decode_token(token, "core/pods/") == Page(7, "core/pods/a/x")
+    assert decode_token(token, "core/pods/") == PagePosition(7, "core/pods/a/x")
 
 
 @pytest.mark.parametrize("text", ["nonsense", "", "e30", "eyJ2IjogIngifQ"])

@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 
 from orchestrator import Cluster
-from orchestrator.apiserver.door_messages import FindPast, ReadHistory
-from orchestrator.apiserver.reads.history import Chosen
+from orchestrator.apiserver.door_messages import FindRevision, ReadHistory
+from orchestrator.apiserver.reads.history import VersionCollector
 from orchestrator.client.protocol import ApiRequest, Identity, Options, Request, Response, Target, Verb
-from orchestrator.store.protocol import Committed, Compact, Get, Value
+from orchestrator.store.protocol import CommittedChange, Compact, Get, Value
 from tests.apiserver.harness import ADMIN, body_of, encode
 
 real_loop = pytest.mark.real_loop
@@ -44,7 +44,7 @@ async def cluster(tmp_path: Path) -> AsyncIterator[Cluster]:
 async def forget(cluster: Cluster) -> None:
     """Let the recorder read everything, and the store forget it."""
     revision = (await cluster.store.ask(Get([]))).revision
-    assert (await cluster.api.ask(FindPast(str(revision)))).status is None
+    assert (await cluster.api.ask(FindRevision(str(revision)))).status is None
     await cluster.store.ask(Compact(revision))
 
 
@@ -101,11 +101,11 @@ async def test_a_list_of_the_past_has_selectors_namespaces_and_pages(cluster: Cl
 @real_loop
 async def test_a_moment_is_a_revision_a_time_or_how_long_ago(cluster: Cluster) -> None:
     async def refusal(text: str) -> str:
-        return (await cluster.api.ask(FindPast(text))).status["message"]
+        return (await cluster.api.ask(FindRevision(text))).status["message"]
 
     revision = (await cluster.store.ask(Get([]))).revision
-    assert (await cluster.api.ask(FindPast("0.0s"))).revision >= revision
-    assert (await cluster.api.ask(FindPast(str(revision)))).revision == revision
+    assert (await cluster.api.ask(FindRevision("0.0s"))).revision >= revision
+    assert (await cluster.api.ask(FindRevision(str(revision)))).revision == revision
     assert "is before the recorded history, which begins at revision 0, 20" in await refusal("1h")
     assert "is before the recorded history" in await refusal("2001-02-03T04:05:06+01:00")
     assert "is in the future" in await refusal("2999-02-03T04:05:06Z")
@@ -114,22 +114,22 @@ async def test_a_moment_is_a_revision_a_time_or_how_long_ago(cluster: Cluster) -
         assert "expected a revision, a time" in await refusal(text), text
 
 
-def written(revision: int, replicas: int, ready: int, *, deleted: bool = False) -> Committed:
+def written(revision: int, replicas: int, ready: int, *, deleted: bool = False) -> CommittedChange:
     metadata = encode({"name": "web", "resourceVersion": str(revision), "managedFields": [revision]})
     parts = metadata, encode({"ready": ready}), encode({"replicas": replicas})
-    return Committed(revision, 0, deleted, b"", Value("apps/deployments/default/web", parts, revision, 1, 1))
+    return CommittedChange(revision, 0, deleted, b"", Value("apps/deployments/default/web", parts, revision, 1, 1))
 
 
 def test_of_versions_that_differ_in_their_status_the_one_counts_that_changed_the_rest() -> None:
     every = [written(7, 3, 3, deleted=True), *(written(number, 3, number) for number in (6, 5, 4)), written(3, 2, 2)]
-    chosen = Chosen(5, status=False)
+    chosen = VersionCollector(5, status=False)
     for version in every:
-        chosen.take([version])
+        chosen.add_versions([version])
     assert [version.revision for version in chosen.versions] == [7, 4, 3]
-    assert not chosen.full
-    chosen = Chosen(2, status=False)
-    chosen.take(every)
-    assert ([version.revision for version in chosen.versions], chosen.full) == ([7, 4], True)
+    assert not chosen.is_full
+    chosen = VersionCollector(2, status=False)
+    chosen.add_versions(every)
+    assert ([version.revision for version in chosen.versions], chosen.is_full) == ([7, 4], True)
 
 
 async def test_without_a_record_the_store_answers_for_its_last_minutes() -> None:
@@ -137,9 +137,9 @@ async def test_without_a_record_the_store_answers_for_its_last_minutes() -> None
         await cluster.apply(secret("old"))
         then = (await cluster.store.ask(Get([]))).revision
         await cluster.apply(secret("new"))
-        assert (await cluster.api.ask(FindPast(str(then)))).revision == then
+        assert (await cluster.api.ask(FindRevision(str(then)))).revision == then
         assert body_of(await read(cluster, ADMIN, Verb.GET, "door", at=then))["data"] == {"code": "b2xk"}
-        refused = await cluster.api.ask(FindPast("5m"))
+        refused = await cluster.api.ask(FindRevision("5m"))
         assert "records no history (setting history)" in refused.status["message"]
         await cluster.store.ask(Compact((await cluster.store.ask(Get([]))).revision))
         assert (await read(cluster, ADMIN, Verb.GET, "door", at=then)).code == 410

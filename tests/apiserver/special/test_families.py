@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.apiserver.special.families import settle_families
+from orchestrator.apiserver.special.families import resolve_ip_families
 
 BOTH = ("IPv4", "IPv6")
 WEB = {"selector": {"app": "web"}}
@@ -14,12 +14,12 @@ WEB = {"selector": {"app": "web"}}
 
 def settled(spec: dict[str, Any], before: dict[str, Any] | None = None, *configured: str) -> tuple[str, list[str]]:
     made = {**WEB, **spec}
-    assert settle_families(made, before or {}, configured or ("IPv4",)) == []
+    assert resolve_ip_families(made, before or {}, configured or ("IPv4",)) == []
     return made["ipFamilyPolicy"], made["ipFamilies"]
 
 
 def refused(spec: dict[str, Any], before: dict[str, Any] | None = None, *configured: str) -> list[str]:
-    return [str(error) for error in settle_families({**WEB, **spec}, before or {}, configured or ("IPv4",))]
+    return [str(error) for error in resolve_ip_families({**WEB, **spec}, before or {}, configured or ("IPv4",))]
 
 
 def test_a_service_has_one_family_unless_it_asks_for_both() -> None:
@@ -76,7 +76,7 @@ def test_wishes_that_the_cluster_cannot_fulfil_are_refused_as_by_kubernetes(spec
 def test_only_a_change_to_one_family_gives_up_the_second() -> None:
     held = {"clusterIPs": ["10.96.0.9", "fd00::9"], "ipFamilies": ["IPv4", "IPv6"], "ipFamilyPolicy": "PreferDualStack"}
     spec = {**WEB, **held, "ipFamilyPolicy": "SingleStack"}
-    assert settle_families(spec, held, BOTH) == []
+    assert resolve_ip_families(spec, held, BOTH) == []
     assert (spec["clusterIPs"], spec["ipFamilies"]) == (["10.96.0.9"], ["IPv4"])
     assert refused({**held, "clusterIPs": ["10.96.0.9"]}, held, *BOTH) == [
         'spec.ipFamilyPolicy: Invalid value: "PreferDualStack": '

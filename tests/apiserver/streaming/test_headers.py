@@ -3,7 +3,7 @@ from __future__ import annotations
 from multidict import CIMultiDict, CIMultiDictProxy
 
 from orchestrator.apiserver.streaming.headers import request_headers, response_headers
-from orchestrator.forwarding.headers import upgrade_of
+from orchestrator.forwarding.headers import upgrade_protocol
 
 
 def proxied(**headers: str) -> CIMultiDictProxy[str]:
@@ -19,7 +19,7 @@ def test_a_token_is_removed_from_the_websocket_protocols() -> None:
     token = "base64url.bearer.authorization.k8s.io.eA"
     sent = proxied(Connection="keep-alive, Upgrade", Upgrade="websocket", Sec_WebSocket_Protocol=f"{token}, chat")
     made = request_headers(sent, "192.0.2.1", {})
-    assert (made["Sec-WebSocket-Protocol"], upgrade_of(made)) == ("chat", "websocket")
+    assert (made["Sec-WebSocket-Protocol"], upgrade_protocol(made)) == ("chat", "websocket")
 
 
 def test_a_backend_cannot_allow_other_origins() -> None:

@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.apiserver.streaming.markup import urls
+from orchestrator.apiserver.streaming.markup import find_url_spans
 
 
 @pytest.mark.parametrize(
@@ -21,9 +21,9 @@ from orchestrator.apiserver.streaming.markup import urls
     ],
 )
 def test_urls_are_found_in_start_tags_only(text: str, found: list[str]) -> None:
-    assert [text[start:end] for start, end in urls(text)] == found
+    assert [text[start:end] for start, end in find_url_spans(text)] == found
 
 
 @pytest.mark.parametrize("unit", ["<", "<a ", "<!--", "<a x='", "<a x=", "<a\"'", "</a ", "<script>", "<a  =  ", " = "])
 def test_no_document_takes_long(unit: str) -> None:
-    assert list(urls("<a " + unit * 50_000)) == []
+    assert list(find_url_spans("<a " + unit * 50_000)) == []

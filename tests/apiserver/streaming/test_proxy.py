@@ -16,7 +16,7 @@ import pytest
 from aiohttp import web
 
 from orchestrator.apiserver.admission.plugins import Plugin
-from orchestrator.apiserver.certs import make_ca, make_serving, server_context
+from orchestrator.apiserver.certs import make_ca, make_serving_cert, server_context
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.door_messages import FindBackend
 from orchestrator.apiserver.streaming.links import MAX_HTML_BYTES
@@ -288,7 +288,7 @@ async def test_an_upgrade_that_the_pod_ignores_fails() -> None:
 async def test_a_pod_may_speak_tls(tmp_path: Path) -> None:
     now = datetime.datetime.now(datetime.UTC)
     authority = make_ca(now)
-    tls = server_context(make_serving(authority, now, ["pod"]), authority, tmp_path)
+    tls = server_context(make_serving_cert(authority, now, ["pod"]), authority, tmp_path)
     async with start_pod_proxy(tls=tls) as at:
         assert await at.text(f"{PODS}/https:web:/proxy/a") == (200, "GET /a")
         async with at.session.ws_connect(f"{PODS}/https:web:/proxy/socket") as talk:

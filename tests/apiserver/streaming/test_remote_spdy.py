@@ -10,7 +10,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from orchestrator.forwarding.spdy import DICTIONARY, Connection, Data
+from orchestrator.forwarding.spdy import DICTIONARY, DataReceived, SpdyConnection
 from tests.apiserver.streaming.test_proxy import LOOPBACK, PODS, PodProxyHarness, start_pod_proxy
 from tests.forwarding.test_spdy import syn_stream
 
@@ -23,7 +23,7 @@ class Client:
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader, self._writer = reader, writer
-        self._spdy, self._deflate = Connection(), zlib.compressobj(zdict=DICTIONARY)
+        self._spdy, self._deflate = SpdyConnection(), zlib.compressobj(zdict=DICTIONARY)
         self._numbers: dict[str, int] = {}
 
     def open(self, name: str, **headers: str) -> None:
@@ -31,7 +31,7 @@ class Client:
         self._writer.write(syn_stream(number, {"streamType": name, **headers}, self._deflate))
 
     def send(self, name: str, data: bytes, *, last: bool = False) -> None:
-        self._writer.write(self._spdy.data(self._numbers[name], data, last=last))
+        self._writer.write(self._spdy.data_frame(self._numbers[name], data, last=last))
 
     async def until_ended(self, *names: str) -> dict[str, bytes]:
         """The data of all streams, once these have ended."""
@@ -43,7 +43,7 @@ class Client:
                 data = await self._reader.read(65536)
                 assert data, f"closed before the end of {left}"
                 for event in self._spdy.receive(data):
-                    if isinstance(event, Data):
+                    if isinstance(event, DataReceived):
                         found[named[event.stream]] += event.data
                         left -= {named[event.stream]} if event.ended else set()
         return found

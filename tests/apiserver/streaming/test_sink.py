@@ -3,8 +3,8 @@ from __future__ import annotations
 from typing import Any
 
 from actors import Actor, Ask, Ref, System
-from orchestrator.apiserver.streaming.sink import Session
-from orchestrator.client.node import Finished, Opened, OpenLog, Output
+from orchestrator.apiserver.streaming.sink import KubeletSession
+from orchestrator.client.node import OpenLog, Output, SessionFinished, SessionOpened
 
 
 class Log(Actor):
@@ -14,12 +14,12 @@ class Log(Actor):
 class ShortLogKubelet(Actor):
     """A kubelet whose log is so short that the session has ended before the client reads."""
 
-    async def receive(self, message: OpenLog) -> Opened:
+    async def receive(self, message: OpenLog) -> SessionOpened:
         session: Ref[Any] = await self.context.spawn(Log)
-        for frame in (Output(1, b"one"), Output(1, b"two"), Finished()):
+        for frame in (Output(1, b"one"), Output(1, b"two"), SessionFinished()):
             await message.subscriber.tell(frame)
         await self.context.stop_child(session)
-        return Opened(session)
+        return SessionOpened(session)
 
 
 class Read(Ask[list[bytes]]):
@@ -29,9 +29,9 @@ class Read(Ask[list[bytes]]):
 class Reader(Actor):
     async def receive(self, message: Read) -> list[bytes]:
         read = []
-        async with Session(self) as session:
+        async with KubeletSession(self) as session:
             await session.open(message.node, OpenLog("uid", "web", session.sink))
-            while not isinstance(frame := await session.next(), Finished):
+            while not isinstance(frame := await session.next_frame(), SessionFinished):
                 read.append(frame.data)
         return read
 

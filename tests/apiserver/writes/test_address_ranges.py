@@ -11,7 +11,7 @@ from typing import Any
 from actors import Mailbox, System, child
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.server import ApiServer
-from orchestrator.apiserver.writes.commit import GUARD
+from orchestrator.apiserver.writes.commit import SERVICE_RANGES_KEY
 from orchestrator.client.protocol import Response
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.protocol import Get
@@ -40,7 +40,7 @@ def service(name: str, **spec: Any) -> dict[str, Any]:
 
 
 async def guard(harness: ApiServerHarness) -> Any:
-    return (await harness.system.ref("store").ask(Get([GUARD]))).values[0]
+    return (await harness.system.ref("store").ask(Get([SERVICE_RANGES_KEY]))).values[0]
 
 
 async def both(one: ApiServerHarness, other: ApiServerHarness, **spec: Any) -> tuple[Response, Response]:

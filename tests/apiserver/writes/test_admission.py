@@ -12,7 +12,7 @@ import pytest
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.admission.plugins import Plugin
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.door_messages import Locate
+from orchestrator.apiserver.door_messages import LocatePod
 from orchestrator.apiserver.fairness import MAX_RUNNING_PER_USER
 from orchestrator.apiserver.writes.write import Operation, Write
 from orchestrator.client.protocol import Options, PatchType, Request, Response, Verb
@@ -106,7 +106,7 @@ REQUESTS: dict[str, tuple[Operation, Request]] = {
 
 
 def refuse(write: Write) -> None:
-    raise write.forbidden("not today")
+    raise write.build_forbidden_error("not today")
 
 
 async def refuse_outside(write: Write) -> None:
@@ -204,7 +204,7 @@ async def test_reviews_tokens_and_connections_pass_admission() -> None:
         target = type(review.target)("authentication.k8s.io", "v1", "selfsubjectreviews")
         assert (await api.ask(Request(Verb.CREATE, target, review.body))).code == 201
         await api.ask(request(Verb.CREATE, "serviceaccounts", "default", body={}, subresource="token"))
-        located = await api.api.ask(Locate(ADMIN, "create", "default", "bound", "exec"))
+        located = await api.api.ask(LocatePod(ADMIN, "create", "default", "bound", "exec"))
         assert located.status is None
         assert seen == [(Operation.CREATE, "SelfSubjectReview"), (Operation.CONNECT, "exec")]
 

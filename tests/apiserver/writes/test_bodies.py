@@ -1,4 +1,4 @@
-"""The fast functions of ``bodies`` give the same result as the general ``take_out``."""
+"""The fast functions of ``bodies`` give the same result as the general ``extract_placeholders``."""
 
 from __future__ import annotations
 
@@ -7,12 +7,12 @@ from typing import Any
 import pytest
 
 from orchestrator.apimachinery.encoded import decode_part, encode_part
-from orchestrator.apiserver.writes.cache import ALIKE
-from orchestrator.apiserver.writes.pieces import steps_of, take_out
+from orchestrator.apiserver.writes.cache import TEMPLATE_SPECS
+from orchestrator.apiserver.writes.pieces import compile_paths, extract_placeholders
 from orchestrator.client.protocol import Verb
 
-BINDING = ALIKE["v1", "pods", "binding", Verb.CREATE]
-STATUS = ALIKE["v1", "pods", "status", Verb.PATCH]
+BINDING = TEMPLATE_SPECS["v1", "pods", "binding", Verb.CREATE]
+STATUS = TEMPLATE_SPECS["v1", "pods", "status", Verb.PATCH]
 
 
 def binding(name: str, node: str) -> dict[str, Any]:
@@ -49,7 +49,7 @@ def report(name: str, *addresses: str) -> dict[str, Any]:
 def test_the_quick_way_finds_the_same_texts(alike: Any, one: dict[str, Any], other: dict[str, Any]) -> None:
     rest, texts = alike.read(encode_part(one))
     expected: list[str] = []
-    assert take_out(one, steps_of([path.split(".") for path in alike.texts]), expected)
+    assert extract_placeholders(one, compile_paths([path.split(".") for path in alike.texts]), expected)
     assert texts == expected
     assert decode_part(rest) == one
     assert alike.read(encode_part(other))[0] == rest

@@ -9,7 +9,7 @@ import pytest
 from actors.clock import LoopClock
 from orchestrator.apimachinery.timestamps import rfc3339, rfc3339_micro
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.writes.cache import EqualWrites
+from orchestrator.apiserver.writes.cache import WriteTemplateCache
 from orchestrator.client.protocol import PatchType, Response, Verb
 from orchestrator.store.protocol import Range, RangeReply
 from tests.apiserver.harness import ApiServerHarness, body_of, pod, request, start_api_server
@@ -29,22 +29,22 @@ async def stored(seed: int, writes: int, *, reuse: bool) -> tuple[list[Any], dic
     """The content of the store after ``writes`` writes, the number of responses by status code, and how many writes
     used a template."""
     hits = 0
-    finish = EqualWrites.finish
+    finish = WriteTemplateCache.apply_template
 
-    def counted(self: EqualWrites, write: Any) -> bool:
+    def counted(self: WriteTemplateCache, write: Any) -> bool:
         nonlocal hits
         found = finish(self, write)
         hits += found
         return found
 
-    EqualWrites.finish = counted  # type: ignore[method-assign]
+    WriteTemplateCache.apply_template = counted  # type: ignore[method-assign]
     try:
         async with start_api_server(ServerConfig(reuse_equal_writes=reuse), clock=FromTheSameMoment()) as api:
             writers = Writers(api, seed)
             await writers.write(writes)
             reply: RangeReply = await api.system.ref("store").ask(Range(""))
     finally:
-        EqualWrites.finish = finish  # type: ignore[method-assign]
+        WriteTemplateCache.apply_template = finish  # type: ignore[method-assign]
     return [(value.key, value.parts, value.mod_revision, value.fields) for value in reply.values], writers.codes, hits
 
 
@@ -72,15 +72,15 @@ async def test_ten_thousand_generated_writes_store_the_same_bytes() -> None:
 def hits(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """The names of what was made from a template."""
     names: list[str] = []
-    finish = EqualWrites.finish
+    finish = WriteTemplateCache.apply_template
 
-    def counted(self: EqualWrites, write: Any) -> bool:
+    def counted(self: WriteTemplateCache, write: Any) -> bool:
         found = finish(self, write)
         if found:
             names.append(write.name)
         return found
 
-    monkeypatch.setattr(EqualWrites, "finish", counted)
+    monkeypatch.setattr(WriteTemplateCache, "apply_template", counted)
     return names
 
 

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from actors import Ref
-from orchestrator.apimachinery.encoded import Encoded, encode
+from orchestrator.apimachinery.encoded import EncodedObject, encode
 from orchestrator.apiserver.storage import encoded_of
-from orchestrator.apiserver.writes.known import MAX_VALUES, Known
+from orchestrator.apiserver.writes.known import MAX_VALUES, LastValueCache
 from orchestrator.client.protocol import Options, PatchType, Verb
 from orchestrator.store.protocol import Batch, Change, Get, GetReply, Value
 from tests.apiserver.harness import ApiServerHarness, body_of, config_map, request, start_api_server
@@ -36,7 +36,7 @@ async def behind(api: ApiServerHarness, **data: str) -> None:
 
 
 def test_a_later_revision_is_kept_against_an_older_one() -> None:
-    known = Known()
+    known = LastValueCache()
     known.put(value("a", 5))
     known.put(value("a", 4))
     found = known.get("a")
@@ -45,7 +45,7 @@ def test_a_later_revision_is_kept_against_an_older_one() -> None:
 
 
 def test_the_longest_unwritten_goes_when_it_is_full() -> None:
-    known = Known()
+    known = LastValueCache()
     for number in range(MAX_VALUES):
         known.put(value(str(number), 1))
     known.put(value("0", 2))
@@ -56,9 +56,9 @@ def test_the_longest_unwritten_goes_when_it_is_full() -> None:
 
 
 def test_a_write_over_another_revision_than_the_known_one_is_forgotten() -> None:
-    known = Known()
+    known = LastValueCache()
     known.put(value("a", 5))
-    known.wrote(Change("a", (None, b"s", None), 6), Encoded(b"m", b"s", b"r"), 7)
+    known.record_commit(Change("a", (None, b"s", None), 6), EncodedObject(b"m", b"s", b"r"), 7)
     assert known.get("a") is None
 
 

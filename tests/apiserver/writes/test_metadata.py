@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.api.rules import rules
+from orchestrator.api.rules import find_rules
 from orchestrator.apimachinery.encoded import Object
 from tests.apiserver.harness import body_of, config_map, start_api_server
 
@@ -51,4 +51,4 @@ async def test_a_kind_that_counts_no_generation_keeps_that_of_its_creator() -> N
 def test_a_stored_finalizer_without_a_domain_may_stay() -> None:
     old = with_metadata(finalizers=["not valid"], resourceVersion="1")
     new = with_metadata(finalizers=["not valid", "example.com/hold"], resourceVersion="1")
-    assert rules("", "ConfigMap").validate_update(new, old) == []
+    assert find_rules("", "ConfigMap").validate_update(new, old) == []

@@ -49,7 +49,7 @@ def has(lines: list[str], *words: str) -> bool:
 
 
 def test_a_pod_shows_its_node_its_controller_and_its_containers() -> None:
-    lines = pod.describe(POD, [EVENT], now=60.0)
+    lines = pod.describe_pod(POD, [EVENT], now=60.0)
     assert has(lines, "Node:", "node-1/10.0.0.1")
     assert has(lines, "Controlled By:", "ReplicaSet/web")
     assert has(lines, "Labels:", "a=1")
@@ -63,13 +63,13 @@ def test_a_pod_shows_its_node_its_controller_and_its_containers() -> None:
 
 
 def test_an_environment_variable_shows_the_name_of_a_secret_not_its_value() -> None:
-    lines = pod.describe(POD, [], now=60.0)
+    lines = pod.describe_pod(POD, [], now=60.0)
     assert has(lines, "PASSWORD:", "<set to the key 'k' in secret 's'>")
     assert has(lines, "Events:", "<none>")
 
 
 def test_the_values_of_a_page_are_aligned() -> None:
-    lines = pod.describe(POD, [], now=60.0)
+    lines = pod.describe_pod(POD, [], now=60.0)
     starts = {line.index(value) for line, value in ((line, "web-1") for line in lines if line.startswith("Name:"))}
     starts |= {line.index("shop") for line in lines if line.startswith("Namespace:")}
     assert len(starts) == 1
@@ -82,7 +82,7 @@ def test_a_node_shows_the_sum_of_the_requests_of_its_pods() -> None:
         "status": {"allocatable": {"cpu": "2", "memory": "128Mi"}},
     }
     done = {**POD, "status": {"phase": "Succeeded"}}
-    lines = node.describe(obj, None, [POD, POD, done], [], now=60.0)
+    lines = node.describe_node(obj, None, [POD, POD, done], [], now=60.0)
     assert has(lines, "Roles:", "control-plane")
     assert has(lines, "Taints:", "a:NoSchedule")
     assert has(lines, "Unschedulable:", "true")
@@ -98,7 +98,7 @@ def test_a_service_shows_the_ready_addresses_of_each_port_and_counts_the_rest() 
     }
     endpoints = [{"addresses": [f"10.0.0.{number}"], "conditions": {"ready": number != 5}} for number in range(1, 14)]
     slices = [{"ports": [{"name": "http", "port": 8080}], "endpoints": endpoints}]
-    lines = service.describe(obj, slices, [], now=0.0)
+    lines = service.describe_service(obj, slices, [], now=0.0)
     shown = next(line for line in lines if line.startswith("Endpoints:"))
     assert "10.0.0.1:8080," in shown
     assert "10.0.0.5:8080" not in shown
@@ -122,7 +122,7 @@ def test_a_deployment_shows_its_new_and_old_replica_sets() -> None:
         },
         "status": {"updatedReplicas": 1, "replicas": 2},
     }
-    lines = workload.describe(obj, [replica_set("old", "1"), replica_set("new", "2")], [], now=0.0)
+    lines = workload.describe_workload(obj, [replica_set("old", "1"), replica_set("new", "2")], [], now=0.0)
     assert has(lines, "Replicas:", "2 desired | 1 updated | 2 total | 0 available | 0 unavailable")
     assert has(lines, "OldReplicaSets:", "old (1/2 replicas created)")
     assert has(lines, "NewReplicaSet:", "new (1/2 replicas created)")
@@ -131,7 +131,7 @@ def test_a_deployment_shows_its_new_and_old_replica_sets() -> None:
 
 def test_a_secret_shows_only_the_sizes_of_its_values() -> None:
     obj = {"kind": "Secret", "metadata": {"name": "s"}, "data": {"password": "c2VjcmV0"}}
-    lines = generic.describe(obj, [], now=0.0)
+    lines = generic.describe_object(obj, [], now=0.0)
     assert has(lines, "password:", "6 bytes")
     assert not any("c2VjcmV0" in line for line in lines)
 
@@ -144,7 +144,7 @@ def test_other_kinds_show_their_fields_and_keep_the_keys_of_maps() -> None:
         "spec": {"maxReplicas": 3, "items": [{"a": 1}]},
         "data": {"aB": "c"},
     }
-    lines = generic.describe(obj, [], now=0.0)
+    lines = generic.describe_object(obj, [], now=0.0)
     assert has(lines, "Max Replicas:", "3")
     assert has(lines, "-", "A:", "1")
     assert has(lines, "aB:", "c")

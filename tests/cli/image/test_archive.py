@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.cli.image.archive import FULL_NAME, REFERENCE, add, prepared
+from orchestrator.cli.image.archive import FULL_NAME_ANNOTATION, REFERENCE_ANNOTATION, add_tar_entry, prepare_archive
 from orchestrator.cli.terminal import CommandError
 
 LAYER = b"a layer"
@@ -46,30 +46,30 @@ def manifest_of(path: Path) -> Any:
 def test_an_archive_of_docker_save_is_sent_as_it_is(tmp_path: Path) -> None:
     content = BytesIO()
     with tarfile.open(fileobj=content, mode="w") as tar:
-        add(tar, "manifest.json", b'[{"Config": "c", "RepoTags": ["web:1"], "Layers": []}]')
+        add_tar_entry(tar, "manifest.json", b'[{"Config": "c", "RepoTags": ["web:1"], "Layers": []}]')
     for name, data in (("web.tar", content.getvalue()), ("web.tar.gz", gzip.compress(content.getvalue()))):
         (tmp_path / name).write_bytes(data)
-        with prepared(tmp_path / name, name, "", "amd64") as ready:
+        with prepare_archive(tmp_path / name, name, "", "amd64") as ready:
             assert ready == tmp_path / name
 
 
 @pytest.mark.parametrize(
     ("notes", "option", "name"),
     [
-        ({FULL_NAME: "docker.io/library/web:1", REFERENCE: "1"}, "", "docker.io/library/web:1"),
-        ({REFERENCE: "localhost/web:2"}, "", "localhost/web:2"),
-        ({REFERENCE: "2"}, "web", "web:latest"),
+        ({FULL_NAME_ANNOTATION: "docker.io/library/web:1", REFERENCE_ANNOTATION: "1"}, "", "docker.io/library/web:1"),
+        ({REFERENCE_ANNOTATION: "localhost/web:2"}, "", "localhost/web:2"),
+        ({REFERENCE_ANNOTATION: "2"}, "web", "web:latest"),
         ({}, "registry:5000/web", "registry:5000/web:latest"),
     ],
 )
 def test_an_oci_layout_gets_a_manifest(tmp_path: Path, notes: dict[str, str], option: str, name: str) -> None:
     folder = layout(tmp_path / "web", notes, "arm64", "amd64")
-    with prepared(folder, "web", option, "amd64") as ready:
+    with prepare_archive(folder, "web", option, "amd64") as ready:
         assert manifest_of(ready)["RepoTags"] == [name]
     packed = tmp_path / "web.tgz"
     with tarfile.open(packed, "w:gz") as tar:
         tar.add(folder, ".")
-    with prepared(packed, "web", option, "amd64") as ready:
+    with prepare_archive(packed, "web", option, "amd64") as ready:
         assert manifest_of(ready)["RepoTags"] == [name]
 
 
@@ -84,8 +84,8 @@ def test_what_is_no_image_is_refused_with_a_reason(tmp_path: Path) -> None:
         (tmp_path / "empty", "t: expected an archive of docker save or an OCI layout, found nothing"),
         (unnamed, "t: the image has no name; add one with --name NAME:TAG"),
     ):
-        with pytest.raises(CommandError) as refusal, prepared(path, "t", "", "amd64"):
+        with pytest.raises(CommandError) as refusal, prepare_archive(path, "t", "", "amd64"):
             pass
         assert str(refusal.value) == why
     with pytest.raises(CommandError, match="the image is for arm64, and the nodes are amd64"):
-        prepared(foreign, "t", "web:1", "amd64").__enter__()
+        prepare_archive(foreign, "t", "web:1", "amd64").__enter__()

@@ -8,16 +8,16 @@ from typing import Any
 import pytest
 from textual.widgets import DataTable, RichLog, Static
 
-from orchestrator.cli.live.app import Live
-from orchestrator.cli.live.reading import Page, Picture, Row, matching, page
+from orchestrator.cli.live.app import TopApp
+from orchestrator.cli.live.reading import ClusterSnapshot, Row, TablePage, build_page, filter_rows
 
 pytestmark = pytest.mark.real_loop
 COLUMNS = ("Namespace", "Name", "Age")
 
 
-def picture(*names: str) -> Picture:
+def picture(*names: str) -> ClusterSnapshot:
     rows = tuple(Row(f"default/{name}", ("default", name, "1m")) for name in names)
-    return Picture("podium · 2 pods", {"Pods": Page(COLUMNS, rows, 7), "Nodes": Page(("Name",), ())})
+    return ClusterSnapshot("podium · 2 pods", {"Pods": TablePage(COLUMNS, rows, 7), "Nodes": TablePage(("Name",), ())})
 
 
 class Lines:
@@ -31,14 +31,14 @@ class Lines:
         self.closed = True
 
 
-def shown(app: Live) -> list[str]:
+def shown(app: TopApp) -> list[str]:
     table = app.query_one("#table-Pods", DataTable)
     return [table.get_row_at(number)[1].plain for number in range(table.row_count)]
 
 
 async def test_rows_are_filtered_and_a_log_is_followed() -> None:
     found, lines = [picture("web-1", "[red]db[/red]")], Lines("[bold]hello[/bold]")
-    app = Live(lambda: found[0], lambda pod: lines)  # type: ignore[arg-type,return-value]
+    app = TopApp(lambda: found[0], lambda pod: lines)  # type: ignore[arg-type,return-value]
     async with app.run_test(size=(100, 30)) as pilot:
         await app.workers.wait_for_complete()
         await pilot.pause()
@@ -51,7 +51,7 @@ async def test_rows_are_filtered_and_a_log_is_followed() -> None:
         app.query_one("#table-Pods", DataTable).focus()
         await pilot.press("down")
         found[0] = picture("new", "web-1", "[red]db[/red]")
-        app.refresh_picture()
+        app.refresh_snapshot()
         await app.workers.wait_for_complete()
         await pilot.pause()
         assert app.query_one("#table-Pods", DataTable).cursor_row == 2  # still the same pod
@@ -65,10 +65,10 @@ async def test_rows_are_filtered_and_a_log_is_followed() -> None:
 
 
 async def test_an_error_is_shown_until_the_server_answers_again() -> None:
-    def fail() -> Picture:
+    def fail() -> ClusterSnapshot:
         raise OSError("connection refused")
 
-    app = Live(fail, lambda pod: Lines())  # type: ignore[arg-type,return-value]
+    app = TopApp(fail, lambda pod: Lines())  # type: ignore[arg-type,return-value]
     async with app.run_test() as pilot:
         await app.workers.wait_for_complete()
         await pilot.pause()
@@ -79,8 +79,8 @@ def test_a_table_of_the_server_gets_usage_before_the_age() -> None:
     columns = [{"name": "Name"}, {"name": "Status"}, {"name": "Age"}, {"name": "IP", "priority": 1}]
     row = {"cells": ["web", "Running", "5m", "10.0.0.1"], "object": {"metadata": {"name": "web", "namespace": "a"}}}
     table = {"columnDefinitions": columns, "rows": [row], "metadata": {"remainingItemCount": 3}}
-    found = page(table, {"a/web": ["12m", "34Mi"]}, namespaces=True)
+    found = build_page(table, {"a/web": ["12m", "34Mi"]}, namespaces=True)
     assert found.columns == ("Namespace", "Name", "Status", "CPU", "Memory", "Age")
     assert found.rows == (Row("a/web", ("a", "web", "Running", "12m", "34Mi", "5m")),)
     assert found.missing == 3
-    assert [matching(found, text) != [] for text in ("WEB run", "web gone", "")] == [True, False, True]
+    assert [filter_rows(found, text) != [] for text in ("WEB run", "web gone", "")] == [True, False, True]

@@ -23,27 +23,27 @@ def written(folder: Path, name: str) -> Path:
 
 def test_an_option_wins_over_the_environment(tmp_path: Path) -> None:
     one, two = written(tmp_path, "one"), written(tmp_path, "two")
-    assert access.find(str(one), None, {"KUBECONFIG": str(two)}, tmp_path).server == "https://one:6443"
+    assert access.load_access(str(one), None, {"KUBECONFIG": str(two)}, tmp_path).server == "https://one:6443"
 
 
 def test_several_kubeconfigs_are_merged_and_the_first_current_context_wins(tmp_path: Path) -> None:
     one, two = written(tmp_path, "one"), written(tmp_path, "two")
     environment = {"KUBECONFIG": f"{one}:{two}:{tmp_path / 'missing'}"}
-    assert access.find(None, None, environment, tmp_path).namespace == "one-ns"
-    assert access.find(None, "two", environment, tmp_path).namespace == "two-ns"
+    assert access.load_access(None, None, environment, tmp_path).namespace == "one-ns"
+    assert access.load_access(None, "two", environment, tmp_path).namespace == "two-ns"
 
 
 def test_the_default_kubeconfig_is_used_without_options(tmp_path: Path) -> None:
     (tmp_path / ".kube").mkdir()
     written(tmp_path / ".kube", "config")
-    assert access.find(None, None, {}, tmp_path).server == "https://config:6443"
+    assert access.load_access(None, None, {}, tmp_path).server == "https://config:6443"
 
 
 def test_a_missing_kubeconfig_is_an_error_with_advice(tmp_path: Path) -> None:
     with pytest.raises(CommandError, match="`podium up` makes one"):
-        access.find(str(tmp_path / "none"), None, {}, tmp_path)
+        access.load_access(str(tmp_path / "none"), None, {}, tmp_path)
 
 
 def test_an_unknown_context_is_refused(tmp_path: Path) -> None:
     with pytest.raises(CommandError, match="'three'"):
-        access.find(str(written(tmp_path, "one")), "three", {}, tmp_path)
+        access.load_access(str(written(tmp_path, "one")), "three", {}, tmp_path)

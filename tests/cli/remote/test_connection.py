@@ -7,32 +7,42 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import pytest
 
 from orchestrator import StatusError
-from orchestrator.cli.remote.connection import ApiError, Connection, Query, decoded, one_line, query_text
+from orchestrator.cli.remote.connection import (
+    ApiConnection,
+    ApiError,
+    Query,
+    decode_response_body,
+    format_query,
+    format_status_message,
+)
 from orchestrator.cli.terminal import CommandError
-from orchestrator.client.kubeconfig import Access
+from orchestrator.client.kubeconfig import ClusterAccess
 
 
 def test_a_query_omits_empty_parameters() -> None:
     asked: Query = {"labelSelector": "a=b", "watch": True, "follow": False, "limit": 0, "continue": "", "x": None}
-    assert query_text(asked) == "?labelSelector=a%3Db&watch=true&limit=0"
-    assert query_text({}) == ""
+    assert format_query(asked) == "?labelSelector=a%3Db&watch=true&limit=0"
+    assert format_query({}) == ""
 
 
 def test_an_error_response_without_a_status_becomes_a_status() -> None:
-    assert decoded(b"<html>bad\ngateway</html>", 502)["message"] == "the server answered 502: <html>bad gateway</html>"
-    assert decoded(b"", 503)["message"] == "the server answered 503: nothing"
-    assert decoded(b'{"a":1}', 200) == {"a": 1}
+    assert (
+        decode_response_body(b"<html>bad\ngateway</html>", 502)["message"]
+        == "the server answered 502: <html>bad gateway</html>"
+    )
+    assert decode_response_body(b"", 503)["message"] == "the server answered 503: nothing"
+    assert decode_response_body(b'{"a":1}', 200) == {"a": 1}
 
 
 def test_a_status_is_one_line() -> None:
-    assert one_line({"message": "first\n  second"}) == "first second"
-    assert one_line({"code": 500, "reason": "Odd"}) == "the server answered 500 Odd"
+    assert format_status_message({"message": "first\n  second"}) == "first second"
+    assert format_status_message({"code": 500, "reason": "Odd"}) == "the server answered 500 Odd"
 
 
 def test_an_unreachable_server_is_a_one_line_error_each_time() -> None:
     with socket.socket() as taken:  # bound but not listening: the port is reserved and refuses connections
         taken.bind(("127.0.0.1", 0))
-        connection = Connection(Access(server=f"http://127.0.0.1:{taken.getsockname()[1]}"))
+        connection = ApiConnection(ClusterAccess(server=f"http://127.0.0.1:{taken.getsockname()[1]}"))
         for _ in range(2):
             with pytest.raises(
                 CommandError, match=r"cannot reach http://127.0.0.1:.*: connection refused; `podium up`"
@@ -55,7 +65,7 @@ def test_the_next_server_is_used_when_one_is_unreachable() -> None:
     thread.start()
     try:
         there = f"http://127.0.0.1:{server.server_port}"
-        connection = Connection(Access(server="http://127.0.0.1:1", others=("http://127.0.0.1:2", there)))
+        connection = ApiConnection(ClusterAccess(server="http://127.0.0.1:1", others=("http://127.0.0.1:2", there)))
         assert connection.get("/api") == {"kind": "APIVersions"}
         assert connection.access.server == there
         connection.close()
@@ -79,7 +89,7 @@ def test_a_broken_answer_is_a_one_line_error(broken: bytes) -> None:
     with socket.create_server(("127.0.0.1", 0)) as listener:
         thread = threading.Thread(target=serve)
         thread.start()
-        connection = Connection(Access(server=f"http://127.0.0.1:{listener.getsockname()[1]}"))
+        connection = ApiConnection(ClusterAccess(server=f"http://127.0.0.1:{listener.getsockname()[1]}"))
         assert connection.get("/api") == {}
         with pytest.raises(CommandError, match="cannot reach"):
             connection.get("/api")

@@ -6,8 +6,8 @@ from typing import Any, cast
 import pytest
 
 from orchestrator.cli.remote import discovery
-from orchestrator.cli.remote.connection import Connection
-from orchestrator.cli.remote.discovery import Discovery, by_word
+from orchestrator.cli.remote.connection import ApiConnection
+from orchestrator.cli.remote.discovery import Discovery, find_by_name
 from orchestrator.cli.terminal import CommandError
 from tests.cli.resources import DEPLOYMENTS, METRIC_PODS, OLD_DEPLOYMENTS, PODS, SERVED, Answers
 
@@ -55,17 +55,17 @@ LEGACY: dict[str, dict[str, Any]] = {
     "word", ["deployments", "deployment", "deploy", "Deployment", "deployments.apps", "deploy.v1.apps"]
 )
 def test_a_resource_has_many_names(word: str) -> None:
-    assert by_word(SERVED, word) == DEPLOYMENTS
+    assert find_by_name(SERVED, word) == DEPLOYMENTS
 
 
 def test_a_version_that_is_not_preferred_must_be_given() -> None:
-    assert by_word(SERVED, "deployments.v1beta1.apps") == OLD_DEPLOYMENTS
+    assert find_by_name(SERVED, "deployments.v1beta1.apps") == OLD_DEPLOYMENTS
 
 
 def test_a_name_means_the_first_group_unless_another_is_given() -> None:
-    assert by_word(SERVED, "pods") == PODS
-    assert by_word(SERVED, "pods.metrics.k8s.io") == METRIC_PODS
-    assert by_word(SERVED, "pods.metrics") == METRIC_PODS
+    assert find_by_name(SERVED, "pods") == PODS
+    assert find_by_name(SERVED, "pods.metrics.k8s.io") == METRIC_PODS
+    assert find_by_name(SERVED, "pods.metrics") == METRIC_PODS
 
 
 def test_the_first_version_of_aggregated_discovery_is_preferred() -> None:
@@ -75,7 +75,7 @@ def test_the_first_version_of_aggregated_discovery_is_preferred() -> None:
 
 
 def test_unaggregated_discovery_gives_the_same_and_omits_unavailable_groups() -> None:
-    found = discovery.fetch(cast(Connection, Answers(LEGACY)))
+    found = discovery.fetch_resources(cast(ApiConnection, Answers(LEGACY)))
     assert [(entry.plural_name, entry.version, entry.preferred) for entry in found] == [
         ("pods", "v1", True),
         ("things.x.io", "v2", True),
@@ -86,23 +86,23 @@ def test_unaggregated_discovery_gives_the_same_and_omits_unavailable_groups() ->
 
 def test_the_next_run_uses_the_cached_discovery(tmp_path: Path) -> None:
     first, second = Answers(LEGACY), Answers(LEGACY)
-    Discovery(cast(Connection, first), tmp_path, now=0.0).find("po")
-    assert Discovery(cast(Connection, second), tmp_path, now=1.0).find("po").kind == "Pod"
+    Discovery(cast(ApiConnection, first), tmp_path, now=0.0).find_resource("po")
+    assert Discovery(cast(ApiConnection, second), tmp_path, now=1.0).find_resource("po").kind == "Pod"
     assert second.asked == []
 
 
 def test_an_unknown_name_refreshes_the_cache(tmp_path: Path) -> None:
-    Discovery(cast(Connection, Answers(LEGACY)), tmp_path, now=0.0).find("po")
+    Discovery(cast(ApiConnection, Answers(LEGACY)), tmp_path, now=0.0).find_resource("po")
     more = {**LEGACY, "/apis/down.io/v1": {"resources": [{"name": "gadgets", "kind": "Gadget", "namespaced": True}]}}
-    assert Discovery(cast(Connection, Answers(more)), tmp_path, now=0.0).find("gadgets").group == "down.io"
+    assert Discovery(cast(ApiConnection, Answers(more)), tmp_path, now=0.0).find_resource("gadgets").group == "down.io"
 
 
 def test_an_unserved_name_is_refused(tmp_path: Path) -> None:
     with pytest.raises(CommandError, match="no resource type 'nothing'"):
-        Discovery(cast(Connection, Answers(LEGACY)), tmp_path, now=0.0).find("nothing")
+        Discovery(cast(ApiConnection, Answers(LEGACY)), tmp_path, now=0.0).find_resource("nothing")
 
 
 def test_a_damaged_cache_file_is_ignored(tmp_path: Path) -> None:
-    Discovery(cast(Connection, Answers(LEGACY)), tmp_path, now=0.0).find("po")
+    Discovery(cast(ApiConnection, Answers(LEGACY)), tmp_path, now=0.0).find_resource("po")
     next(tmp_path.iterdir()).write_text("no json")
-    assert Discovery(cast(Connection, Answers(LEGACY)), tmp_path, now=0.0).find("po").kind == "Pod"
+    assert Discovery(cast(ApiConnection, Answers(LEGACY)), tmp_path, now=0.0).find_resource("po").kind == "Pod"

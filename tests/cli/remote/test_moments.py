@@ -4,7 +4,7 @@ from datetime import datetime, timedelta, timezone
 
 import pytest
 
-from orchestrator.cli.remote.moments import server_form
+from orchestrator.cli.remote.moments import to_server_format
 from orchestrator.cli.terminal import CommandError
 
 NOW = datetime(2026, 12, 20, 14, 5, 30, tzinfo=timezone(timedelta(hours=2)))
@@ -25,10 +25,10 @@ NOW = datetime(2026, 12, 20, 14, 5, 30, tzinfo=timezone(timedelta(hours=2)))
     ],
 )
 def test_a_time_without_a_zone_is_local_and_in_the_past(text: str, sent: str) -> None:
-    assert server_form(text, NOW) == sent
+    assert to_server_format(text, NOW) == sent
 
 
 @pytest.mark.parametrize("text", ["", "soon", "25:00", "-5m", "2026-13-01", "10 minutes"])
 def test_anything_else_is_refused(text: str) -> None:
     with pytest.raises(CommandError, match="expected a revision, 10m, 14:05 or"):
-        server_form(text, NOW)
+        to_server_format(text, NOW)

@@ -18,19 +18,19 @@ def pod(name: str, phase: str = "Running", ready: str = "True", **metadata: Any)
 
 def test_a_ready_pod_is_preferred_to_one_that_starts_or_terminates() -> None:
     found = [pod("d", deletionTimestamp="x"), pod("c", "Pending"), pod("b", ready="False"), pod("a2"), pod("a1")]
-    assert [entry["metadata"]["name"] for entry in sorted(found, key=pods.rank)] == ["a1", "a2", "b", "c", "d"]
+    assert [entry["metadata"]["name"] for entry in sorted(found, key=pods.rank_pod)] == ["a1", "a2", "b", "c", "d"]
 
 
 def test_the_annotated_container_is_the_default() -> None:
-    annotated = pod("a", annotations={pods.DEFAULT_CONTAINER: "side"})
-    assert pods.container(annotated, "") == "side"
+    annotated = pod("a", annotations={pods.DEFAULT_CONTAINER_ANNOTATION: "side"})
+    assert pods.select_container(annotated, "") == "side"
 
 
 def test_the_first_container_is_the_default_and_is_reported(capsys: pytest.CaptureFixture[str]) -> None:
-    assert pods.container(pod("a"), "") == "main"
+    assert pods.select_container(pod("a"), "") == "main"
     assert "out of: main, side" in capsys.readouterr().err
 
 
 def test_an_unknown_container_is_refused_with_the_known_ones() -> None:
     with pytest.raises(CommandError, match="no container 'x'; it has init, main, side"):
-        pods.container(pod("a"), "x")
+        pods.select_container(pod("a"), "x")

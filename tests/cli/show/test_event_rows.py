@@ -15,18 +15,18 @@ EVENT = {
 
 
 def test_a_repeated_event_shows_its_count_and_period() -> None:
-    row = event_rows.rows([EVENT], now=70.0, namespaces=False)[0]
+    row = event_rows.build_event_rows([EVENT], now=70.0, namespaces=False)[0]
     assert row == ["10s (x4 over 60s)", "Warning", "BackOff", "Pod/a", "two lines"]
 
 
 def test_the_namespace_is_the_first_column_for_all_namespaces() -> None:
-    assert event_rows.rows([EVENT], now=70.0, namespaces=True)[0][0] == "shop"
+    assert event_rows.build_event_rows([EVENT], now=70.0, namespaces=True)[0][0] == "shop"
 
 
 def test_a_new_style_event_uses_its_event_time() -> None:
-    assert event_rows.last_seen({"eventTime": "1970-01-01T00:00:03.000000Z"}) == 3.0
+    assert event_rows.get_last_timestamp({"eventTime": "1970-01-01T00:00:03.000000Z"}) == 3.0
 
 
 def test_events_of_the_same_second_are_sorted_by_revision() -> None:
     older, newer = ({"lastTimestamp": "1970-01-01T00:00:01Z", "metadata": {"resourceVersion": v}} for v in ("9", "10"))
-    assert sorted([newer, older], key=event_rows.when) == [older, newer]
+    assert sorted([newer, older], key=event_rows.event_sort_key) == [older, newer]

@@ -3,7 +3,7 @@ from __future__ import annotations
 from typing import Any
 
 from orchestrator.cli.show import rows
-from orchestrator.cli.show.rows import Layout
+from orchestrator.cli.show.rows import TableLayout
 
 DEFINITIONS: list[dict[str, Any]] = [{"name": "Name", "priority": 0}, {"name": "Ready"}, {"name": "IP", "priority": 1}]
 ROW = {
@@ -13,19 +13,26 @@ ROW = {
 
 
 def test_columns_of_a_lower_priority_are_shown_only_when_wide() -> None:
-    assert rows.cells(ROW, DEFINITIONS, Layout()) == ["web", "1/1"]
-    assert rows.cells(ROW, DEFINITIONS, Layout(wide=True)) == ["web", "1/1", "10.0.0.1"]
-    assert rows.header(DEFINITIONS, Layout()) == ["NAME", "READY"]
+    assert rows.build_row_cells(ROW, DEFINITIONS, TableLayout()) == ["web", "1/1"]
+    assert rows.build_row_cells(ROW, DEFINITIONS, TableLayout(wide=True)) == ["web", "1/1", "10.0.0.1"]
+    assert rows.build_header(DEFINITIONS, TableLayout()) == ["NAME", "READY"]
 
 
 def test_the_namespace_is_the_first_column_and_labels_the_last() -> None:
-    layout = Layout(namespaces=True, labels=True, label_columns=("app.io/tier", "none"))
-    assert rows.header(DEFINITIONS, layout) == ["NAMESPACE", "NAME", "READY", "TIER", "NONE", "LABELS"]
-    assert rows.cells(ROW, DEFINITIONS, layout) == ["shop", "web", "1/1", "front", "", "a=b,app.io/tier=front"]
+    layout = TableLayout(namespaces=True, labels=True, label_columns=("app.io/tier", "none"))
+    assert rows.build_header(DEFINITIONS, layout) == ["NAMESPACE", "NAME", "READY", "TIER", "NONE", "LABELS"]
+    assert rows.build_row_cells(ROW, DEFINITIONS, layout) == [
+        "shop",
+        "web",
+        "1/1",
+        "front",
+        "",
+        "a=b,app.io/tier=front",
+    ]
 
 
 def test_names_include_the_type_if_several_types_are_listed() -> None:
-    assert rows.cells(ROW, DEFINITIONS, Layout(prefix="pod/"))[0] == "pod/web"
+    assert rows.build_row_cells(ROW, DEFINITIONS, TableLayout(prefix="pod/"))[0] == "pod/web"
 
 
 def test_a_list_of_a_server_without_tables_shows_names_and_ages() -> None:
@@ -34,7 +41,7 @@ def test_a_list_of_a_server_without_tables_shows_names_and_ages() -> None:
 
 
 def test_an_absent_cell_is_none_in_brackets() -> None:
-    assert [rows.text(value) for value in (None, True, 3, "a\nb", ["x", 1])] == [
+    assert [rows.format_cell(value) for value in (None, True, 3, "a\nb", ["x", 1])] == [
         "<none>",
         "true",
         "3",

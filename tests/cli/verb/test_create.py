@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.cli.main import parsed
+from orchestrator.cli.main import parse_arguments
 from orchestrator.cli.terminal import CommandError
 from orchestrator.cli.verb import create
 
@@ -14,8 +14,8 @@ from orchestrator.cli.verb import create
 def made(*words: str) -> dict[str, Any]:
     parser = argparse.ArgumentParser()
     create.arguments(parser)
-    options = parsed(parser, list(words))
-    return create.MAKERS[create._NAMES.get(options.what, options.what)][1](options)
+    options = parse_arguments(parser, list(words))
+    return create.GENERATORS[create._KIND_BY_ALIAS.get(options.what, options.what)][1](options)
 
 
 def test_a_deployment_selects_its_pods_by_its_name() -> None:

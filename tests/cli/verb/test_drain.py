@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from orchestrator.cli.terminal import CommandError
-from orchestrator.cli.verb.drain import plan
+from orchestrator.cli.verb.drain import select_pods_to_evict
 
 
 def options(**given: bool) -> Namespace:
@@ -20,13 +20,13 @@ def pod(name: str, owner: str = "", phase: str = "Running", **spec: Any) -> dict
 
 def test_pods_with_a_controller_are_evicted() -> None:
     pods = [pod("a", "ReplicaSet"), pod("b", "StatefulSet")]
-    assert plan("n", pods, options()) == pods
+    assert select_pods_to_evict("n", pods, options()) == pods
 
 
 def test_pods_that_need_a_flag_are_listed_with_the_flag() -> None:
     pods = [pod("a"), pod("b", "DaemonSet"), pod("c", "Job", volumes=[{"name": "v", "emptyDir": {}}])]
     with pytest.raises(CommandError) as raised:
-        plan("n", pods, options())
+        select_pods_to_evict("n", pods, options())
     for words in (
         "a (no controller: --force",
         "b (managed by a DaemonSet: --ignore-daemonsets",
@@ -37,15 +37,15 @@ def test_pods_that_need_a_flag_are_listed_with_the_flag() -> None:
 
 def test_with_the_flags_daemon_set_pods_stay_and_others_are_evicted() -> None:
     pods = [pod("a"), pod("b", "DaemonSet")]
-    assert plan("n", pods, options(force=True, ignore_daemonsets=True)) == pods[:1]
+    assert select_pods_to_evict("n", pods, options(force=True, ignore_daemonsets=True)) == pods[:1]
 
 
 def test_finished_pods_need_no_flag() -> None:
     pods = [pod("a", phase="Succeeded", volumes=[{"name": "v", "emptyDir": {}}])]
-    assert plan("n", pods, options()) == pods
+    assert select_pods_to_evict("n", pods, options()) == pods
 
 
 def test_mirror_pods_are_skipped() -> None:
     mirror = pod("a")
     mirror["metadata"]["annotations"] = {"kubernetes.io/config.mirror": "x"}
-    assert plan("n", [mirror], options()) == []
+    assert select_pods_to_evict("n", [mirror], options()) == []

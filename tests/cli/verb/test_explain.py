@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from orchestrator.cli.terminal import CommandError
-from orchestrator.cli.verb.explain import explain, split
+from orchestrator.cli.verb.explain import format_explanation, parse_field_path
 from tests.cli.resources import DEPLOYMENTS, PODS, session
 
 GVK = "x-kubernetes-group-version-kind"
@@ -27,7 +27,7 @@ SCHEMAS: dict[str, Any] = {
 
 
 def test_fields_have_types_and_say_which_are_required() -> None:
-    lines = explain(SCHEMAS, PODS, ["spec"], recursive=False)
+    lines = format_explanation(SCHEMAS, PODS, ["spec"], recursive=False)
     assert "FIELD: spec <PodSpec>" in lines
     assert "  containers\t<[]Container> -required-" in lines
     assert "  nodeSelector\t<map[string]string>" in lines
@@ -35,18 +35,18 @@ def test_fields_have_types_and_say_which_are_required() -> None:
 
 
 def test_a_path_leads_through_lists() -> None:
-    assert "FIELD: name <string>" in explain(SCHEMAS, PODS, ["spec", "containers", "name"], recursive=False)
+    assert "FIELD: name <string>" in format_explanation(SCHEMAS, PODS, ["spec", "containers", "name"], recursive=False)
 
 
 def test_recursive_shows_everything_below() -> None:
-    assert "      name\t<string>" in explain(SCHEMAS, PODS, [], recursive=True)
+    assert "      name\t<string>" in format_explanation(SCHEMAS, PODS, [], recursive=True)
 
 
 def test_an_unknown_field_is_refused_with_the_known_ones() -> None:
     with pytest.raises(CommandError, match=r"Pod.spec has no field 'x'; it has containers, nodeSelector"):
-        explain(SCHEMAS, PODS, ["spec", "x"], recursive=False)
+        format_explanation(SCHEMAS, PODS, ["spec", "x"], recursive=False)
 
 
 def test_a_group_in_the_path_is_not_a_field() -> None:
-    assert split(session(), "deployments.apps.spec", "") == (DEPLOYMENTS, ["spec"])
-    assert split(session(), "deploy.spec.replicas", "") == (DEPLOYMENTS, ["spec", "replicas"])
+    assert parse_field_path(session(), "deployments.apps.spec", "") == (DEPLOYMENTS, ["spec"])
+    assert parse_field_path(session(), "deploy.spec.replicas", "") == (DEPLOYMENTS, ["spec", "replicas"])

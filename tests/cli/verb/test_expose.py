@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from orchestrator.cli.terminal import CommandError
-from orchestrator.cli.verb.expose import service
+from orchestrator.cli.verb.expose import build_service
 
 POD = {"containers": [{"ports": [{"containerPort": 8080}, {"containerPort": 53, "protocol": "UDP"}]}]}
 DEPLOYMENT = {
@@ -31,7 +31,7 @@ def options(**given: Any) -> Namespace:
 
 
 def test_the_containers_ports_are_taken_and_named_when_several() -> None:
-    made = service(DEPLOYMENT, "deployment.apps/web", options())
+    made = build_service(DEPLOYMENT, "deployment.apps/web", options())
     assert made["spec"]["selector"] == {"app": "web"}
     assert made["spec"]["ports"] == [
         {"name": "port-1", "port": 8080, "protocol": "TCP", "targetPort": 8080},
@@ -40,7 +40,7 @@ def test_the_containers_ports_are_taken_and_named_when_several() -> None:
 
 
 def test_the_target_port_may_be_a_name() -> None:
-    made = service(DEPLOYMENT, "deployment.apps/web", options(port=80, target_port="http", name="front"))
+    made = build_service(DEPLOYMENT, "deployment.apps/web", options(port=80, target_port="http", name="front"))
     assert made["metadata"] == {"name": "front", "labels": {"team": "shop"}}
     assert made["spec"]["ports"] == [{"port": 80, "protocol": "TCP", "targetPort": "http"}]
 
@@ -48,6 +48,6 @@ def test_the_target_port_may_be_a_name() -> None:
 def test_a_missing_selector_or_port_names_the_option_that_sets_it() -> None:
     pod = {"kind": "Pod", "metadata": {"name": "a"}, "spec": {"containers": []}}
     with pytest.raises(CommandError, match="--selector"):
-        service(pod, "pod/a", options())
+        build_service(pod, "pod/a", options())
     with pytest.raises(CommandError, match="--port"):
-        service(pod, "pod/a", options(selector="a=b"))
+        build_service(pod, "pod/a", options(selector="a=b"))

@@ -11,7 +11,7 @@ from orchestrator import Cluster
 from orchestrator.cli.main import main
 from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.terminal import CommandError
-from orchestrator.cli.verb.node import check_server, copy, free_names, read
+from orchestrator.cli.verb.node import check_server, clone_node, generate_free_names, read_node_manifest
 
 BIG = """
 apiVersion: v1
@@ -23,12 +23,12 @@ status: {capacity: {cpu: "64"}, conditions: [{type: Ready, status: "False"}]}
 
 
 def test_names_continue_where_they_are_free() -> None:
-    assert list(free_names("n", {"n-1", "n-3"}, 3)) == ["n-2", "n-4", "n-5"]
+    assert list(generate_free_names("n", {"n-1", "n-3"}, 3)) == ["n-2", "n-4", "n-5"]
 
 
 def test_a_copy_has_the_machine_but_not_the_identity(tmp_path: Path) -> None:
     (tmp_path / "big.yaml").write_text(BIG)
-    made = copy(read(str(tmp_path / "big.yaml")), "big-1")
+    made = clone_node(read_node_manifest(str(tmp_path / "big.yaml")), "big-1")
     assert made["metadata"] == {"name": "big-1", "labels": {"size": "big", "kubernetes.io/hostname": "big-1"}}
     assert made["spec"] == {"taints": [{"key": "a", "effect": "NoSchedule"}]}
     assert made["status"] == {"capacity": {"cpu": "64"}}
@@ -37,7 +37,7 @@ def test_a_copy_has_the_machine_but_not_the_identity(tmp_path: Path) -> None:
 def test_only_one_node_can_be_copied(tmp_path: Path) -> None:
     (tmp_path / "two.yaml").write_text(f"{BIG}---{BIG}")
     with pytest.raises(CommandError, match="expected one Node, found Node, Node"):
-        read(str(tmp_path / "two.yaml"))
+        read_node_manifest(str(tmp_path / "two.yaml"))
 
 
 @pytest.mark.parametrize(("code", "warned"), [(404, True), (403, False)])

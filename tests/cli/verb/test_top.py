@@ -1,6 +1,6 @@
 from __future__ import annotations
 
-from orchestrator.cli.verb.top import node_rows, pod_rows
+from orchestrator.cli.verb.top import build_node_rows, build_pod_rows
 
 POD = {
     "metadata": {"name": "a", "namespace": "shop"},
@@ -16,22 +16,22 @@ SMALL = {
 
 
 def test_a_pod_is_the_sum_of_its_containers() -> None:
-    assert pod_rows([POD], "", namespaces=True, containers=False)[1] == ["shop", "a", "252m", "65Mi"]
+    assert build_pod_rows([POD], "", namespaces=True, containers=False)[1] == ["shop", "a", "252m", "65Mi"]
 
 
 def test_containers_are_shown_one_by_one_on_demand() -> None:
-    assert pod_rows([POD], "", namespaces=False, containers=True)[1:] == [
+    assert build_pod_rows([POD], "", namespaces=False, containers=True)[1:] == [
         ["a", "x", "250m", "64Mi"],
         ["a", "y", "2m", "1Mi"],
     ]
 
 
 def test_the_largest_comes_first_when_sorted() -> None:
-    rows = pod_rows([POD, SMALL], "memory", namespaces=False, containers=False)
+    rows = build_pod_rows([POD, SMALL], "memory", namespaces=False, containers=False)
     assert [row[0] for row in rows[1:]] == ["b", "a"]
 
 
 def test_a_node_is_shown_with_its_share() -> None:
     entry = {"metadata": {"name": "n"}, "usage": {"cpu": "500m", "memory": "1Gi"}}
     node = {"status": {"allocatable": {"cpu": "2", "memory": "4Gi"}}}
-    assert node_rows([entry], {"n": node}, "")[1] == ["n", "500m", "25%", "1024Mi", "25%"]
+    assert build_node_rows([entry], {"n": node}, "")[1] == ["n", "500m", "25%", "1024Mi", "25%"]

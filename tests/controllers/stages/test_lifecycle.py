@@ -10,9 +10,9 @@ import pytest
 
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.controllers.stages.errors import StageError
-from orchestrator.controllers.stages.lifecycle import Lifecycle, expressions
-from orchestrator.controllers.stages.queries import check
-from orchestrator.controllers.stages.stage import read
+from orchestrator.controllers.stages.lifecycle import StageLifecycle, list_stage_expressions
+from orchestrator.controllers.stages.queries import validate_expression
+from orchestrator.controllers.stages.stage import parse_stage
 
 NOW = 1_800_000_000.0
 POD = {
@@ -29,11 +29,11 @@ POD = {
 
 def stage(name: str = "one", **spec: Any) -> Any:
     spec = {"resourceRef": {"kind": "Pod"}, "selector": {}, **spec}
-    return read({"metadata": {"name": name}, "spec": spec}, {})
+    return parse_stage({"metadata": {"name": name}, "spec": spec}, {})
 
 
 def selects(**selector: Any) -> bool:
-    return Lifecycle([stage(selector=selector)]).selects(POD)
+    return StageLifecycle([stage(selector=selector)]).has_matching_stage(POD)
 
 
 @pytest.mark.parametrize(
@@ -69,7 +69,7 @@ def test_labels_annotations_and_cel_select_objects() -> None:
 
 
 def chosen_delay(**delay: Any) -> float:
-    found = Lifecycle([stage(delay=delay)]).choose(POD, Random(1), NOW)
+    found = StageLifecycle([stage(delay=delay)]).choose_next_stage(POD, Random(1), NOW)
     assert found is not None
     return found.delay_seconds
 
@@ -89,15 +89,15 @@ def test_a_delay_is_fixed_random_or_given_by_the_object() -> None:
 def test_weights_decide_among_several_stages() -> None:
     source = {"expressionFrom": ".metadata.annotations.weight"}
     three = [stage("a", weight=1, weightFrom=source), stage("b", weight=4), stage("c")]
-    lifecycle, random = Lifecycle(three), Random(1)
-    counts = Counter(found.stage.name for _ in range(500) if (found := lifecycle.choose(POD, random, NOW)))
+    lifecycle, random = StageLifecycle(three), Random(1)
+    counts = Counter(found.stage.name for _ in range(500) if (found := lifecycle.choose_next_stage(POD, random, NOW)))
     assert counts.keys() == {"a", "b"}
     assert 3 < counts["a"] / counts["b"] < 5
 
 
 def compiled(spec: dict[str, Any]) -> None:
-    for one in expressions(stage(**spec)):
-        check(one)
+    for one in list_stage_expressions(stage(**spec)):
+        validate_expression(one)
 
 
 @pytest.mark.parametrize(

@@ -31,11 +31,11 @@ from orchestrator.client.kinds import (
 from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.csi.volumes import CsiVolumes
 from orchestrator.kubelet.csi.wanted import attachment_name
-from orchestrator.kubelet.pod import Metadata, Pod, Spec
+from orchestrator.kubelet.pod import Pod, PodMetadata, PodSpec
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.volumes.mounts import Mounts
-from orchestrator.kubelet.volumes.readers import Readers
-from orchestrator.kubelet.volumes.sources import Sources
+from orchestrator.kubelet.volumes.mounts import VolumeMounter
+from orchestrator.kubelet.volumes.readers import VolumeAccess
+from orchestrator.kubelet.volumes.sources import VolumeSources
 from tests.controllers.harness import ControllerHarness
 from tests.csi.driver import NAME, TOPOLOGY, Driver, link
 from tests.polling import wait_until
@@ -57,12 +57,12 @@ class Machine:
         self.root.prepare()
         self.driver = Driver(folder / "driver", NODE, mount=link)
         self.server = Server([self.driver])
-        self.sources = Sources(s.client, self.clock)
+        self.sources = VolumeSources(s.client, self.clock)
         self.kubelet()
 
     def kubelet(self) -> None:
         self.csi = CsiVolumes(self.client, NODE, self.root, self.sources, self.clock, self.folder / "csi.json")
-        self.mounts = Mounts(self.root, self.sources, self.csi)
+        self.mounts = VolumeMounter(self.root, self.sources, self.csi)
 
     async def register(self) -> None:
         await self.server.start(path=str(self.root.real / "plugins_registry/driver.sock"))
@@ -101,7 +101,9 @@ async def machine(**driver: Any) -> AsyncIterator[Machine]:
 
 
 def pod(name: str = "p", uid: str = "u1") -> Pod:
-    return Pod(Metadata(name=name, uid=uid, namespace="default"), Spec(containers=[], service_account_name="default"))
+    return Pod(
+        PodMetadata(name=name, uid=uid, namespace="default"), PodSpec(containers=[], service_account_name="default")
+    )
 
 
 async def claim(client: Client, size: str = "1Gi", **source: Any) -> Object:
@@ -143,7 +145,7 @@ async def test_a_claimed_volume_is_staged_once_and_published_for_each_pod() -> N
     async with machine() as m:
         await claim(m.client)
         for uid in ("u1", "u2"):
-            assert await m.mounts.prepare(pod(uid=uid), VOLUME, Readers())
+            assert await m.mounts.prepare(pod(uid=uid), VOLUME, VolumeAccess())
         [staged] = m.asked("NodeStageVolume")
         assert (staged.volume_id, dict(staged.volume_context)) == (HANDLE, {"tier": "gold"})
         assert list(staged.volume_capability.mount.mount_flags) == ["noatime"]
@@ -159,7 +161,7 @@ async def test_a_claimed_volume_is_staged_once_and_published_for_each_pod() -> N
 async def test_an_attached_volume_waits_for_its_attachment_and_is_in_use() -> None:
     async with machine(attachRequired=True) as m:
         await claim(m.client)
-        mounting = asyncio.create_task(m.mounts.prepare(pod(), VOLUME, Readers()))
+        mounting = asyncio.create_task(m.mounts.prepare(pod(), VOLUME, VolumeAccess()))
 
         async def in_use() -> bool:
             return "volumesInUse" in (await m.client.get(NODES, NODE)).get("status", {})
@@ -188,7 +190,7 @@ async def test_an_ephemeral_volume_learns_of_its_pod_and_gets_the_secret() -> No
             SECRETS, {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": {"a": "Yg=="}}
         )
         source = {"driver": NAME, "readOnly": True, "nodePublishSecretRef": {"name": "key"}}
-        await m.mounts.prepare(pod(), {"name": "scratch", "csi": source}, Readers())
+        await m.mounts.prepare(pod(), {"name": "scratch", "csi": source}, VolumeAccess())
         [asked] = m.asked("NodePublishVolume")
         assert asked.readonly
         assert dict(asked.secrets) == {"a": "b"}
@@ -204,21 +206,21 @@ async def test_an_ephemeral_volume_learns_of_its_pod_and_gets_the_secret() -> No
 async def test_an_ephemeral_volume_needs_a_driver_that_offers_it() -> None:
     async with machine(volumeLifecycleModes=["Persistent"]) as m:
         with pytest.raises(RuntimeFailure, match='volume mode "Ephemeral" not supported'):
-            await m.mounts.prepare(pod(), {"name": "scratch", "csi": {"driver": NAME}}, Readers())
+            await m.mounts.prepare(pod(), {"name": "scratch", "csi": {"driver": NAME}}, VolumeAccess())
 
 
 @pytest.mark.parametrize(("policy", "applied"), [("File", True), ("None", False), ("ReadWriteOnceWithFSType", False)])
 async def test_the_files_get_the_group_that_the_driver_allows(policy: str, applied: bool) -> None:
     async with machine(fsGroupPolicy=policy) as m:
         await claim(m.client)
-        await m.mounts.prepare(pod(), VOLUME, Readers(group=1234))
+        await m.mounts.prepare(pod(), VOLUME, VolumeAccess(group=1234))
         assert (m.target().stat().st_mode & 0o2000 != 0) is applied
 
 
 async def test_a_claim_that_was_enlarged_grows_on_the_node() -> None:
     async with machine() as m:
         await claim(m.client)
-        await m.mounts.prepare(pod(), VOLUME, Readers())
+        await m.mounts.prepare(pod(), VOLUME, VolumeAccess())
         await m.client.patch(PERSISTENTVOLUMES, "pv", document={"spec": {"capacity": {"storage": "2Gi"}}})
         conditions = [{"type": "FileSystemResizePending", "status": "True"}]
         status = {"allocatedResourceStatuses": {"storage": "NodeResizePending"}, "conditions": conditions}
@@ -228,7 +230,7 @@ async def test_a_claim_that_was_enlarged_grows_on_the_node() -> None:
         m.sources._objects.clear()
 
         async def grown() -> bool:
-            await m.mounts.prepare(pod(), VOLUME, Readers())
+            await m.mounts.prepare(pod(), VOLUME, VolumeAccess())
             held = await m.client.get(PERSISTENTVOLUMECLAIMS, "data", "default")
             return bool(held["status"]["capacity"] == {"storage": "2Gi"})
 
@@ -244,7 +246,7 @@ async def test_a_volume_of_a_pod_that_was_deleted_without_a_kubelet_is_unmounted
         made = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p", "namespace": "default"}, "spec": spec}
         kept = (await m.client.create(PODS, made))["metadata"]["uid"]
         for uid in ("u1", kept):
-            await m.mounts.prepare(pod(uid=uid), VOLUME, Readers())
+            await m.mounts.prepare(pod(uid=uid), VOLUME, VolumeAccess())
         await m.csi.close()
         m.kubelet()
         await m.csi.open()
@@ -259,7 +261,7 @@ async def test_a_volume_of_a_pod_that_was_deleted_without_a_kubelet_is_unmounted
 async def test_a_failing_unmount_is_repeated_until_the_driver_answers() -> None:
     async with machine() as m:
         await claim(m.client)
-        await m.mounts.prepare(pod(), VOLUME, Readers())
+        await m.mounts.prepare(pod(), VOLUME, VolumeAccess())
         m.driver.failing.add("NodeUnpublishVolume")
         ending = asyncio.create_task(m.mounts.release("u1"))
 
@@ -268,7 +270,7 @@ async def test_a_failing_unmount_is_repeated_until_the_driver_answers() -> None:
 
         await wait_until(asked)
         with pytest.raises(RuntimeFailure, match="still being unmounted"):
-            await m.mounts.prepare(pod(), VOLUME, Readers())
+            await m.mounts.prepare(pod(), VOLUME, VolumeAccess())
         m.driver.failing.clear()
         await ending
         assert not m.target().exists()

@@ -16,7 +16,7 @@ from grpclib.exceptions import GRPCError
 from orchestrator.kubelet.devices.plugins import DevicePlugins
 from orchestrator.kubelet.node import NodeConfig, node_status
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import Device, Machine
+from orchestrator.kubelet.runtime.runtime import Device, MachineInfo
 from tests.kubelet.devices.plugin import RESOURCE, Plugin
 from tests.polling import wait_until
 
@@ -38,7 +38,7 @@ async def offered(devices: DevicePlugins) -> AsyncIterator[Plugin]:
     """The plugin, after the node has seen its devices."""
     plugin = Plugin(devices.folder)
     await plugin.register()
-    await wait_until(lambda: devices.amounts()[1] == {RESOURCE: "2"})
+    await wait_until(lambda: devices.capacity_and_allocatable()[1] == {RESOURCE: "2"})
     try:
         yield plugin
     finally:
@@ -48,33 +48,33 @@ async def offered(devices: DevicePlugins) -> AsyncIterator[Plugin]:
 async def test_the_node_has_what_the_plugin_lists() -> None:
     with tempfile.TemporaryDirectory() as folder:
         async with node(Path(folder)) as devices, offered(devices) as plugin:
-            assert devices.amounts() == ({RESOURCE: "2"}, {RESOURCE: "2"})
+            assert devices.capacity_and_allocatable() == ({RESOURCE: "2"}, {RESOURCE: "2"})
             plugin.health["b"] = "Unhealthy"
             plugin.changed.set()
-            await wait_until(lambda: devices.amounts() == ({RESOURCE: "2"}, {RESOURCE: "1"}))
+            await wait_until(lambda: devices.capacity_and_allocatable() == ({RESOURCE: "2"}, {RESOURCE: "1"}))
 
 
 async def test_a_container_gets_devices_of_its_own_and_keeps_them() -> None:
     with tempfile.TemporaryDirectory() as folder:
         async with node(Path(folder)) as devices, offered(devices) as plugin:
-            [first] = await devices.grants("u1", "c", {RESOURCE: 1, "example.com/other": 1})
+            [first] = await devices.allocate_for_container("u1", "c", {RESOURCE: 1, "example.com/other": 1})
             assert (first.env, first.files) == ({"GADGETS": "a"}, (Device("/dev/null", "/dev/gadget", "rw"),))
-            assert await devices.grants("u1", "c", {RESOURCE: 1}) == [first]
+            assert await devices.allocate_for_container("u1", "c", {RESOURCE: 1}) == [first]
             with pytest.raises(RuntimeFailure, match=f"unavailable for {RESOURCE}. Requested: 2, Available: 1"):
-                await devices.grants("u2", "c", {RESOURCE: 2})
+                await devices.allocate_for_container("u2", "c", {RESOURCE: 2})
             await devices.release("u1")
-            await devices.grants("u2", "c", {RESOURCE: 2})
+            await devices.allocate_for_container("u2", "c", {RESOURCE: 2})
             assert [sorted(one) for one in plugin.asked] == [["a"], ["a", "b"]]
 
 
 async def test_after_a_restart_containers_keep_their_devices_and_new_ones_wait_for_the_plugin() -> None:
     with tempfile.TemporaryDirectory() as folder:
         async with node(Path(folder)) as devices, offered(devices):
-            [held] = await devices.grants("u1", "c", {RESOURCE: 1})
+            [held] = await devices.allocate_for_container("u1", "c", {RESOURCE: 1})
         async with node(Path(folder)) as again:
-            assert await again.grants("u1", "c", {RESOURCE: 1}) == [held]
+            assert await again.allocate_for_container("u1", "c", {RESOURCE: 1}) == [held]
             with pytest.raises(RuntimeFailure, match=f"can't allocate unregistered device {RESOURCE}"):
-                await again.grants("u2", "c", {RESOURCE: 1})
+                await again.allocate_for_container("u2", "c", {RESOURCE: 1})
 
 
 @pytest.mark.parametrize(
@@ -87,16 +87,16 @@ async def test_a_wrong_registration_is_refused(fields: dict[str, str]) -> None:
             with pytest.raises(GRPCError, match="expected"):
                 await plugin.register(**fields)
             await plugin.close()
-            assert devices.amounts() == ({}, {})
+            assert devices.capacity_and_allocatable() == ({}, {})
 
 
 async def test_a_node_works_where_no_socket_can_be_made(tmp_path: Path) -> None:
     (tmp_path / "plugins").write_text("not a directory")
     async with node(tmp_path) as devices:
-        assert await devices.grants("u1", "c", {RESOURCE: 1}) == []
+        assert await devices.allocate_for_container("u1", "c", {RESOURCE: 1}) == []
 
 
 def test_sick_devices_are_not_allocatable() -> None:
     config = NodeConfig("here", capacity={RESOURCE: "2"}, usable={RESOURCE: "1"})
-    status = node_status(config, Machine(1000, 2**30, 2**30, "simulated://1"), None, 0.0)
+    status = node_status(config, MachineInfo(1000, 2**30, 2**30, "simulated://1"), None, 0.0)
     assert (status["capacity"][RESOURCE], status["allocatable"][RESOURCE]) == ("2", "1")

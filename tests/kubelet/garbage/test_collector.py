@@ -14,18 +14,18 @@ from orchestrator.client.client import Client
 from orchestrator.client.fake import FakeApi
 from orchestrator.client.kinds import PODS
 from orchestrator.client.mailbox import MailboxTransport
-from orchestrator.client.node_images import Image
-from orchestrator.client.node_usage import Disk, MachineUsage
+from orchestrator.client.node_images import NodeImage
+from orchestrator.client.node_usage import FilesystemStats, MachineUsage
 from orchestrator.client.protocol import Identity
-from orchestrator.client.recorder import Recorder
+from orchestrator.client.recorder import EventRecorder
 from orchestrator.kubelet.garbage.collector import ImageCollector
 from orchestrator.kubelet.garbage.pulled import PulledImages
-from orchestrator.kubelet.heartbeats import Heartbeats
+from orchestrator.kubelet.heartbeats import HeartbeatScheduler
 from orchestrator.kubelet.kubelet import Kubelet
 from orchestrator.kubelet.node import NodeConfig
 from orchestrator.kubelet.prober import SimulatedProber
-from orchestrator.kubelet.record import Record
-from orchestrator.kubelet.registrations import Registrations
+from orchestrator.kubelet.record import PodState
+from orchestrator.kubelet.registrations import RegistrationLimiter
 from orchestrator.kubelet.runtime.behaviour import Behaviours
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import FindLogins, Logins
@@ -57,8 +57,8 @@ class Engine(SimulatedRuntime):
     async def image_store(self) -> str:
         return "engine"
 
-    async def images(self) -> list[Image]:
-        return [Image(image_id, [*names]) for image_id, names in self.names.items()]
+    async def images(self) -> list[NodeImage]:
+        return [NodeImage(image_id, [*names]) for image_id, names in self.names.items()]
 
     async def remove_image(self, name: str) -> None:
         if name == self.busy:
@@ -66,8 +66,8 @@ class Engine(SimulatedRuntime):
         left = {image_id: [one for one in names if one != name] for image_id, names in self.names.items()}
         self.names = {image_id: names for image_id, names in left.items() if names}
 
-    async def disk(self) -> Disk:
-        return Disk(100 * GIB, int((100 - self.other_gib - 4 * len(self.names)) * GIB), 0, 0, 0)
+    async def disk(self) -> FilesystemStats:
+        return FilesystemStats(100 * GIB, int((100 - self.other_gib - 4 * len(self.names)) * GIB), 0, 0, 0)
 
     async def machine_usage(self) -> MachineUsage:
         return MachineUsage(0, 0, disk=await self.disk())
@@ -139,7 +139,7 @@ async def test_a_damaged_record_makes_all_images_foreign(engine: Engine, tmp_pat
 
 
 class PullingMaterials(RealMaterials):
-    def logins(self, record: Record) -> FindLogins:
+    def login_finder(self, record: PodState) -> FindLogins:
         async def none(image: str) -> Logins:
             return Logins()
 
@@ -155,7 +155,9 @@ async def test_a_kubelet_deletes_the_image_of_a_deleted_pod_and_evicts_nobody(
         client = Client(MailboxTransport(await system.spawn(FakeApi, name="api"), Identity("system:node:node-1")))
         parts = (client, NodeConfig("node-1"), engine, SimulatedProber(engine), PullingMaterials())
         await system.spawn(
-            lambda: Kubelet(*parts, Recorder(None), Registrations(), Heartbeats(LoopClock()), images=images)
+            lambda: Kubelet(
+                *parts, EventRecorder(None), RegistrationLimiter(), HeartbeatScheduler(LoopClock()), images=images
+            )
         )
         for name in ("kept", "gone"):
             await client.create(PODS, manifest(container(image=f"{name}:1"), name=name, uid=name))

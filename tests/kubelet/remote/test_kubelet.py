@@ -16,15 +16,15 @@ import pytest
 
 from actors import Actor, Ref, Refused, System, temporary
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.apiserver.certs import make_ca, make_client, make_serving, server_context
+from orchestrator.apiserver.certs import make_ca, make_client_cert, make_serving_cert, server_context
 from orchestrator.apiserver.door_messages import Backend
 from orchestrator.apiserver.kubelets.port import KubeletPort
-from orchestrator.apiserver.streaming.sink import Session
-from orchestrator.client.joining import SERVING
-from orchestrator.client.node import Finished, OpenExec, OpenLog, OpenPort
+from orchestrator.apiserver.streaming.sink import KubeletSession
+from orchestrator.client.joining import KUBELET_AUTHORITY_ANNOTATION
+from orchestrator.client.node import OpenExec, OpenLog, OpenPort, SessionFinished
 from orchestrator.client.node_usage import NodeStats, PodStats
-from orchestrator.composition.identities import node
-from orchestrator.kubelet.remote.door import KubeletDoor
+from orchestrator.composition.identities import build_node_identity
+from orchestrator.kubelet.remote.door import KubeletClient
 from orchestrator.kubelet.remote.kubelet import RemoteKubelet
 from tests.apiserver.kubelet import StreamKubelet
 from tests.controllers.control_plane import start_control_plane
@@ -45,16 +45,16 @@ class RemoteKubeletHarness(NamedTuple):
     kubelet: Ref[Any]
     caller: Any
 
-    async def said(self, make: Any, *inputs: bytes) -> tuple[bytes, Finished]:
+    async def said(self, make: Any, *inputs: bytes) -> tuple[bytes, SessionFinished]:
         """The output of a session that gets these inputs."""
-        async with Session(self.caller) as session:
+        async with KubeletSession(self.caller) as session:
             await session.open(self.kubelet, make(subscriber=session.sink))
             for data in inputs:
                 await session.write(data)
             if inputs:
                 await session.end_input()
             output = b""
-            while not isinstance(frame := await session.next(), Finished):
+            while not isinstance(frame := await session.next_frame(), SessionFinished):
                 output += frame.data
             return output, frame
 
@@ -63,26 +63,29 @@ class RemoteKubeletHarness(NamedTuple):
 async def start_remote_kubelet(folder: Path, *, trusted: bool = True) -> AsyncIterator[RemoteKubeletHarness]:
     now = datetime.datetime.now(datetime.UTC)
     cluster, own = make_ca(now), make_ca(now, "here")
-    admin = make_client(cluster, now, "kube-apiserver-kubelet-client", ["system:masters"])
+    admin = make_client_cert(cluster, now, "kube-apiserver-kubelet-client", ["system:masters"])
 
     def make_tls() -> ssl.SSLContext:
-        return server_context(make_serving(own, now, ["here"]), cluster, folder, "kubelet")
+        return server_context(make_serving_cert(own, now, ["here"]), cluster, folder, "kubelet")
 
     async with start_control_plane() as at:
         local = await at.system.spawn(StreamKubelet)
         with socket.create_server((LOOPBACK, 0)) as listener:
             listener.setblocking(False)
-            backend, client = Backend(node="here", kubelet=local), at.client_of(node("here"))
+            backend, client = Backend(node="here", kubelet=local), at.client_of(build_node_identity("here"))
             port = await at.system.spawn(KubeletPort, at.api, client, backend, listener, make_tls, restart=temporary)
             authority = own if trusted else make_ca(now, "somebody else")
             found = {
-                "metadata": {"name": "here", "annotations": {SERVING: authority.certificate.decode()}},
+                "metadata": {
+                    "name": "here",
+                    "annotations": {KUBELET_AUTHORITY_ANNOTATION: authority.certificate.decode()},
+                },
                 "status": {
                     "addresses": [{"type": "InternalIP", "address": LOOPBACK}],
                     "daemonEndpoints": {"kubeletEndpoint": {"Port": listener.getsockname()[1]}},
                 },
             }
-            door = KubeletDoor("here", lambda: found, lambda: (admin.certificate, admin.key))
+            door = KubeletClient("here", lambda: found, lambda: (admin.certificate, admin.key))
             remote = await at.system.spawn(lambda: RemoteKubelet(door), restart=temporary)
             owner: Caller = Caller()
             await at.system.spawn(lambda: owner, restart=temporary)
@@ -93,9 +96,9 @@ async def start_remote_kubelet(folder: Path, *, trusted: bool = True) -> AsyncIt
 
 async def test_logs_and_programs_are_those_of_the_other_machine(tmp_path: Path) -> None:
     async with start_remote_kubelet(tmp_path) as at:
-        assert await at.said(partial(OpenLog, "uid", "c")) == (b"line 1\nline 2\n", Finished())
-        assert await at.said(partial(OpenExec, "uid", "c", ["echo", "hi"])) == (b"echo hi\n", Finished(0))
-        assert await at.said(partial(OpenExec, "uid", "c", ["false"])) == (b"", Finished(1))
+        assert await at.said(partial(OpenLog, "uid", "c")) == (b"line 1\nline 2\n", SessionFinished())
+        assert await at.said(partial(OpenExec, "uid", "c", ["echo", "hi"])) == (b"echo hi\n", SessionFinished(0))
+        assert await at.said(partial(OpenExec, "uid", "c", ["false"])) == (b"", SessionFinished(1))
 
 
 async def test_input_arrives_whole_and_in_order(tmp_path: Path) -> None:
@@ -103,7 +106,7 @@ async def test_input_arrives_whole_and_in_order(tmp_path: Path) -> None:
     async with start_remote_kubelet(tmp_path) as at:
         output, end = await at.said(partial(OpenPort, "uid", 80), *sent)
         assert output == b"".join(sent).upper()
-        assert end == Finished()
+        assert end == SessionFinished()
 
 
 async def test_a_refusal_keeps_its_code(tmp_path: Path) -> None:
@@ -126,8 +129,8 @@ async def test_a_machine_that_the_node_has_not_named_gets_nothing(tmp_path: Path
 
 
 async def test_a_lost_connection_ends_the_session(tmp_path: Path) -> None:
-    async with start_remote_kubelet(tmp_path) as at, Session(at.caller) as session:
+    async with start_remote_kubelet(tmp_path) as at, KubeletSession(at.caller) as session:
         await session.open(at.kubelet, OpenPort("uid", 80, session.sink))
         at.system.kill(at.kubelet.path)
         async with asyncio.timeout(5):
-            assert isinstance(await session.next(), Finished)
+            assert isinstance(await session.next_frame(), SessionFinished)

@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 
 from orchestrator.kubelet.runtime.process.bridge import BridgeNetwork
-from orchestrator.kubelet.runtime.process.images import Images
+from orchestrator.kubelet.runtime.process.images import ImagePrograms
 from orchestrator.kubelet.runtime.process.runtime import ProcessRuntime
-from orchestrator.kubelet.runtime.runtime import ContainerConfig, LogOptions, Mount, SandboxConfig, State
+from orchestrator.kubelet.runtime.runtime import ContainerConfig, LogOptions, Mount, RunState, SandboxConfig
 from tests.kubelet.runtime_conformance import ANY, REAL, UID, Kit, Promise, run, sandbox, text, wait_for
 
 pytestmark = [
@@ -36,7 +36,7 @@ async def network(tmp_path: Path) -> AsyncIterator[BridgeNetwork]:
 
 @pytest.fixture
 async def kit(network: BridgeNetwork, tmp_path: Path) -> AsyncIterator[Kit]:
-    runtime = ProcessRuntime(tmp_path / "pods", Images(), network)
+    runtime = ProcessRuntime(tmp_path / "pods", ImagePrograms(), network)
     yield Kit(runtime, "podium/sh", shell=True, run_forever=FOREVER)
     for pod in await runtime.pods():
         await runtime.remove_pod(pod.uid)
@@ -71,7 +71,7 @@ async def test_a_container_of_another_user_has_its_files(kit: Kit, tmp_path: Pat
     )
     container_id = await kit.runtime.create_container(UID, container)
     await kit.runtime.start_container(container_id)
-    ended = await wait_for(kit, container_id, State.EXITED)
+    ended = await wait_for(kit, container_id, RunState.EXITED)
     assert (await text(kit, container_id, LogOptions()), ended.exit_code) == (b"1234\nhello", 0)
     assert ended.message == "bye\n"
     assert (tmp_path / "volume" / "made").stat().st_uid == 1234
@@ -86,7 +86,7 @@ async def test_a_link_in_a_volume_leads_no_mount_elsewhere(kit: Kit, tmp_path: P
     container = ContainerConfig("c", 0, "podium/sh", "", command=("sh", "-c", "id"), mounts=mounts, user=1234)
     container_id = await kit.runtime.create_container(UID, container)
     await kit.runtime.start_container(container_id)
-    assert (await wait_for(kit, container_id, State.EXITED)).exit_code == 128
+    assert (await wait_for(kit, container_id, RunState.EXITED)).exit_code == 128
     assert not (tmp_path / "secret").exists()
 
 
@@ -132,7 +132,7 @@ async def test_a_pod_reaches_another_and_has_its_own_host_name_and_resolver(kit:
     ask = f"import urllib.request as u; print(u.urlopen('http://{ip}:8080/healthz').read())"
     script = f'cat /proc/sys/kernel/hostname /etc/resolv.conf; tail -n 4 /etc/hosts; python3 -c "{ask}"'
     container_id = await run(kit, "sh", "-c", script)
-    await wait_for(kit, container_id, State.EXITED)
+    await wait_for(kit, container_id, RunState.EXITED)
     said = await text(kit, container_id, LogOptions())
     hosts = f"{made.ip}\thost-1.db.default.svc\thost-1\n\n# Entries added by HostAliases.\n192.0.2.1\tother\n"
     assert said.decode() == f"host-1\nnameserver 10.96.0.10\n{hosts}b'ok\\n'\n"

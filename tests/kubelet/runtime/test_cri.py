@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from orchestrator.kubelet.runtime.errors import ExecTimeout, RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import LogOptions, SandboxConfig, State
+from orchestrator.kubelet.runtime.runtime import LogOptions, RunState, SandboxConfig
 from tests.e2e.containerd import Containerd, add_image, running
 from tests.e2e.images import IMAGE
 from tests.kubelet.runtime_conformance import (
@@ -80,7 +80,7 @@ async def test_pods_start_after_the_image_of_sandboxes_was_removed(kit: Kit, run
     [name] = [name for image in await runtime.images() for name in image.names if "pause:" in name]
     await runtime.remove_image(name)
     await sandbox(kit)
-    await wait_for(kit, await run(kit), State.RUNNING)
+    await wait_for(kit, await run(kit), RunState.RUNNING)
 
 
 async def test_a_restarted_kubelet_adopts_its_own_pods_alone(kit: Kit, tmp_path: Path, socket: Path) -> None:
@@ -89,7 +89,7 @@ async def test_a_restarted_kubelet_adopts_its_own_pods_alone(kit: Kit, tmp_path:
     await kit.runtime.start(lambda uid: None)
     await sandbox(kit)
     container_id = await run(kit)
-    before = await wait_for(kit, container_id, State.RUNNING)
+    before = await wait_for(kit, container_id, RunState.RUNNING)
     await kit.runtime.close()
     told: list[str] = []
     await kit.runtime.start(told.append)
@@ -109,7 +109,7 @@ async def test_containers_outlive_a_runtime_that_is_killed(kit: Kit, runtime: Cr
     await runtime.start(lambda uid: None)
     await sandbox(kit)
     container_id = await run(kit)
-    before = await wait_for(kit, container_id, State.RUNNING)
+    before = await wait_for(kit, container_id, RunState.RUNNING)
     await asyncio.to_thread(engine.kill)
     await told(True)
     assert "does not answer" in runtime.problem
@@ -144,7 +144,7 @@ async def test_the_user_of_the_image_decides_whether_it_is_not_root(kit: Kit, so
     await sandbox(kit)
     if user == "65532":
         container_id = await run(kit, "sh", "-c", "busybox id -u; busybox id -g", non_root=True, group=7)
-        await wait_for(kit, container_id, State.EXITED)
+        await wait_for(kit, container_id, RunState.EXITED)
         assert await text(kit, container_id, LogOptions()) == b"65532\n7\n"
     else:
         with pytest.raises(RuntimeFailure, match="non-numeric user" if user else "image will run as root"):
@@ -167,7 +167,7 @@ async def test_a_container_is_confined_as_configured(kit: Kit) -> None:
     limits = {"cpu_millis": 5, "memory_bytes": 1 << 25, "oom_score": 900}
     security = {"read_only_root": True, "no_new_privileges": True, "drop_capabilities": ("ALL",)}
     container_id = await run(kit, "sh", "-c", CONFINED, **limits, **security)
-    ended = await wait_for(kit, container_id, State.EXITED)
+    ended = await wait_for(kit, container_id, RunState.EXITED)
     assert (ended.exit_code, ended.message) == (4, "because\n")
     said = (await text(kit, container_id, LogOptions())).decode().split()
     assert said == [
@@ -180,7 +180,7 @@ async def test_a_privileged_container_gets_what_the_machine_has(kit: Kit) -> Non
     await kit.runtime.create_sandbox(SandboxConfig(UID, "default", "privileged", 0, privileged=True))
     script = "echo 1 > /proc/sys/net/ipv4/ip_forward && test -w /sys/kernel && busybox grep Seccomp: /proc/self/status"
     container_id = await run(kit, "sh", "-c", script, privileged=True)
-    assert (await wait_for(kit, container_id, State.EXITED)).exit_code == 0
+    assert (await wait_for(kit, container_id, RunState.EXITED)).exit_code == 0
     assert (await text(kit, container_id, LogOptions())).split() == [b"Seccomp:", b"0"]
 
 

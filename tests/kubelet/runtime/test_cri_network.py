@@ -11,53 +11,59 @@ from typing import Any
 import pytest
 
 from orchestrator.kubelet.runtime.cri.address import find_socket
-from orchestrator.kubelet.runtime.cri.network import FILE, PLUGINS, Folders, folders_of, write_configuration
+from orchestrator.kubelet.runtime.cri.network import (
+    CONFIG_FILE,
+    REQUIRED_PLUGINS,
+    CniFolders,
+    read_cni_folders,
+    write_configuration,
+)
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 
 @pytest.fixture
-def folders(tmp_path: Path) -> Folders:
+def folders(tmp_path: Path) -> CniFolders:
     programs = tmp_path / "programs"
     programs.mkdir()
-    for name in (*PLUGINS, "portmap"):
+    for name in (*REQUIRED_PLUGINS, "portmap"):
         (programs / name).touch()
-    return Folders(tmp_path / "net.d", (tmp_path / "elsewhere", programs))
+    return CniFolders(tmp_path / "net.d", (tmp_path / "elsewhere", programs))
 
 
-def test_a_runtime_without_a_network_gets_one(folders: Folders) -> None:
+def test_a_runtime_without_a_network_gets_one(folders: CniFolders) -> None:
     assert write_configuration(folders)
-    written = json.loads((folders.configuration / FILE).read_text())
+    written = json.loads((folders.configuration / CONFIG_FILE).read_text())
     assert [one["type"] for one in written["plugins"]] == ["bridge", "portmap"]
     assert len(written["plugins"][0]["bridge"]) <= 15
     assert not write_configuration(folders)
-    assert [file.name for file in folders.configuration.iterdir()] == [FILE]
+    assert [file.name for file in folders.configuration.iterdir()] == [CONFIG_FILE]
 
 
-def ranges_of(folders: Folders) -> list[Any]:
-    found: list[Any] = json.loads((folders.configuration / FILE).read_text())["plugins"][0]["ipam"]["ranges"]
+def ranges_of(folders: CniFolders) -> list[Any]:
+    found: list[Any] = json.loads((folders.configuration / CONFIG_FILE).read_text())["plugins"][0]["ipam"]["ranges"]
     return found
 
 
-def test_its_own_configuration_gets_the_second_family_once(folders: Folders) -> None:
+def test_its_own_configuration_gets_the_second_family_once(folders: CniFolders) -> None:
     assert write_configuration(folders)
     [first] = ranges_of(folders)
     assert write_configuration(folders, IPv6Network("fd00:1::/64"))
     assert ranges_of(folders) == [first, [{"subnet": "fd00:1::/64"}]]
-    addresses = json.loads((folders.configuration / FILE).read_text())["plugins"][0]["ipam"]
+    addresses = json.loads((folders.configuration / CONFIG_FILE).read_text())["plugins"][0]["ipam"]
     assert addresses["routes"] == [{"dst": "0.0.0.0/0"}, {"dst": "::/0"}]
     assert not write_configuration(folders, IPv6Network("fd00:1::/64"))
 
 
 @pytest.mark.parametrize("name", ["10-calico.conflist", "05-cilium.conf"])
-def test_a_configuration_of_the_user_is_left_alone(folders: Folders, name: str) -> None:
+def test_a_configuration_of_the_user_is_left_alone(folders: CniFolders, name: str) -> None:
     folders.configuration.mkdir()
     (folders.configuration / name).touch()
     assert not write_configuration(folders)
     assert not write_configuration(folders, IPv6Network("fd00:1::/64"))
-    assert min(name, FILE) == name
+    assert min(name, CONFIG_FILE) == name
 
 
-def test_missing_plugins_are_named(folders: Folders) -> None:
+def test_missing_plugins_are_named(folders: CniFolders) -> None:
     (folders.programs[1] / "bridge").unlink()
     with pytest.raises(RuntimeFailure, match=r"CNI plugins bridge in .*containernetworking-plugins"):
         write_configuration(folders)
@@ -65,9 +71,9 @@ def test_missing_plugins_are_named(folders: Folders) -> None:
 
 def test_the_directories_are_those_of_the_runtime() -> None:
     told = {"config": json.dumps({"cni": {"binDir": "/usr/lib/cni", "confDir": "/etc/own"}})}
-    assert folders_of(told) == (Path("/etc/own"), (Path("/usr/lib/cni"),))
+    assert read_cni_folders(told) == (Path("/etc/own"), (Path("/usr/lib/cni"),))
     usual = (Path("/etc/cni/net.d"), (Path("/usr/lib/cni"), Path("/opt/cni/bin")))
-    assert folders_of({}) == folders_of({"config": "[crio]"}) == usual
+    assert read_cni_folders({}) == read_cni_folders({"config": "[crio]"}) == usual
 
 
 def test_a_configured_socket_wins(tmp_path: Path) -> None:

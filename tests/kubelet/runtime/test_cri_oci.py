@@ -10,7 +10,7 @@ import tarfile
 
 import pytest
 
-from orchestrator.kubelet.runtime.cri.oci import LAYER, image_of, images_in, unpacked
+from orchestrator.kubelet.runtime.cri.oci import LAYER_TYPE, decompress_archive, read_archive_images, single_layer_image
 
 CONFIG = b'{"architecture": "amd64"}'
 LAYERS = {"one/layer.tar": b"first layer", "two/layer.tar": gzip.compress(b"second layer")}
@@ -35,12 +35,12 @@ def saved() -> bytes:
 
 @pytest.mark.parametrize("archive", [saved(), gzip.compress(saved())], ids=["plain", "compressed"])
 def test_an_archive_of_docker_save_is_read(archive: bytes) -> None:
-    with tarfile.open(fileobj=unpacked(io.BytesIO(archive), io.BytesIO())) as tar:
-        [image] = images_in(tar)
+    with tarfile.open(fileobj=decompress_archive(io.BytesIO(archive), io.BytesIO())) as tar:
+        [image] = read_archive_images(tar)
         assert image.names == ("web:1",)
         config, *layers = image.parts
         assert config.digest == f"sha256:{hashlib.sha256(CONFIG).hexdigest()}"
-        assert [layer.media_type for layer in layers] == [LAYER, f"{LAYER}+gzip", LAYER]
+        assert [layer.media_type for layer in layers] == [LAYER_TYPE, f"{LAYER_TYPE}+gzip", LAYER_TYPE]
         contents = [layer.open().read() for layer in layers]
     first, second = LAYERS.values()
     assert contents == [first, second, first]
@@ -50,7 +50,7 @@ def test_an_archive_of_docker_save_is_read(archive: bytes) -> None:
 
 
 def test_the_manifest_of_an_image_names_its_parts() -> None:
-    image = image_of(b"a tree", "arm64", {"Entrypoint": ["/pause"]})
+    image = single_layer_image(b"a tree", "arm64", {"Entrypoint": ["/pause"]})
     manifest = json.loads(image.manifest.open().read())
     assert [manifest["config"]["digest"], *(one["digest"] for one in manifest["layers"])] == [
         part.digest for part in image.parts

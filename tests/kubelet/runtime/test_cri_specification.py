@@ -14,18 +14,18 @@ from orchestrator.kubelet.runtime.runtime import (
     Device,
     HostPort,
     Mount,
-    Processes,
+    PidNamespaceMode,
+    PodSharedSettings,
     SandboxConfig,
-    Sharing,
 )
 
 pytest.importorskip("google.protobuf")
 
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
-from orchestrator.kubelet.runtime.cri.containerd import manages_groups
-from orchestrator.kubelet.runtime.cri.specification import MASKED, OWNER, container_config, sandbox_config
+from orchestrator.kubelet.runtime.cri.containerd import manages_cgroups
+from orchestrator.kubelet.runtime.cri.specification import MASKED_PATHS, OWNER_LABEL, container_config, sandbox_config
 from orchestrator.kubelet.runtime.cri.streaming import exit_status
-from orchestrator.kubelet.runtime.cri.support import GROUPS_POLICY, support_of
+from orchestrator.kubelet.runtime.cri.support import GROUPS_POLICY, support_for_features
 
 
 def sandbox(**fields: Any) -> api.SandboxConfig:
@@ -55,23 +55,27 @@ def test_a_container_gets_its_devices_and_the_policy_for_its_groups() -> None:
     ],
 )
 def test_pods_are_limited_together_where_containerd_manages_control_groups(config: str, expected: bool) -> None:
-    assert manages_groups({"config": config}) is expected
-    support = support_of(groups_policy=expected, pod_limits=expected)
+    assert manages_cgroups({"config": config}) is expected
+    support = support_for_features(groups_policy=expected, pod_limits=expected)
     assert (GROUPS_POLICY in support.refused, "resources.limits" in support.unenforced) == (not expected, not expected)
 
 
 def test_a_sandbox_has_the_names_and_ports_of_its_pod() -> None:
     ports = (HostPort(8080, 80, "UDP", "192.0.2.1"),)
     names = {"hostname": "own", "domain": "db.example", "full_hostname": True}
-    made = sandbox(labels={"app": "web", OWNER: "forged"}, ports=ports, **names)
+    made = sandbox(labels={"app": "web", OWNER_LABEL: "forged"}, ports=ports, **names)
     assert (made.metadata.name, made.metadata.attempt, made.hostname) == ("web", 2, "own.db.example")
-    assert (made.labels[OWNER], made.labels["app"], made.labels["io.kubernetes.pod.uid"]) == ("me", "web", "uid-1")
+    assert (made.labels[OWNER_LABEL], made.labels["app"], made.labels["io.kubernetes.pod.uid"]) == (
+        "me",
+        "web",
+        "uid-1",
+    )
     [port] = made.port_mappings
     assert (port.protocol, port.container_port, port.host_port, port.host_ip) == (api.UDP, 80, 8080, "192.0.2.1")
 
 
 def test_containers_share_the_namespaces_of_their_pod() -> None:
-    shared = container(sandbox(host_network=True), sharing=Sharing(Processes.POD, host_ipc=True))
+    shared = container(sandbox(host_network=True), sharing=PodSharedSettings(PidNamespaceMode.POD, host_ipc=True))
     spaces = shared.linux.security_context.namespace_options
     assert (spaces.network, spaces.pid, spaces.ipc) == (api.NODE, api.POD, api.NODE)
     debugger = container(sandbox(), target="c1").linux.security_context.namespace_options
@@ -80,7 +84,7 @@ def test_containers_share_the_namespaces_of_their_pod() -> None:
 
 def test_a_container_is_confined_unless_it_is_privileged() -> None:
     plain = container(sandbox()).linux.security_context
-    assert (plain.seccomp.profile_type, tuple(plain.masked_paths)) == (api.Profile.RUNTIME_DEFAULT, MASKED)
+    assert (plain.seccomp.profile_type, tuple(plain.masked_paths)) == (api.Profile.RUNTIME_DEFAULT, MASKED_PATHS)
     assert not plain.HasField("apparmor")
     own = container(sandbox(), confinement=Confinement("{}", "mine", ("level:s0:c1",), unmasked_proc=True))
     security = own.linux.security_context

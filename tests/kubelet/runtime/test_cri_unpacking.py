@@ -10,7 +10,7 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 pytest.importorskip("google.protobuf")
 
-from orchestrator.kubelet.runtime.cri.unpacking import chosen
+from orchestrator.kubelet.runtime.cri.unpacking import choose_platform_manifest
 
 
 def manifest(digest: str, architecture: str, system: str = "linux") -> dict[str, Any]:
@@ -24,6 +24,6 @@ def test_the_manifest_for_the_machine_is_chosen() -> None:
         manifest("a", "amd64"),
         manifest("b", "arm64"),
     ]
-    assert (chosen(found, "x86_64"), chosen(found, "aarch64")) == ("a", "b")
+    assert (choose_platform_manifest(found, "x86_64"), choose_platform_manifest(found, "aarch64")) == ("a", "b")
     with pytest.raises(RuntimeFailure, match="no files for linux/riscv64"):
-        chosen(found, "riscv64")
+        choose_platform_manifest(found, "riscv64")

@@ -17,7 +17,7 @@ import pytest
 from orchestrator.kubelet.runtime.docker import pause
 from orchestrator.kubelet.runtime.docker.runtime import DockerRuntime
 from orchestrator.kubelet.runtime.errors import ExecTimeout, RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import LogOptions, SandboxConfig, State
+from orchestrator.kubelet.runtime.runtime import LogOptions, RunState, SandboxConfig
 from tests.e2e.binaries import unavailable
 from tests.kubelet.runtime_conformance import ANY, REAL, UID, Kit, Promise, find, run, sandbox, text, wait_for
 
@@ -133,9 +133,9 @@ async def test_a_sandbox_that_was_disconnected_is_not_ready(kit: Kit) -> None:
 
 async def test_pods_start_after_the_image_of_sandboxes_was_removed(kit: Kit) -> None:
     await kit.runtime.start(lambda uid: None)
-    await asyncio.to_thread(subprocess.run, ["docker", "rmi", "--force", pause.IMAGE], check=True)
+    await asyncio.to_thread(subprocess.run, ["docker", "rmi", "--force", pause.PAUSE_IMAGE], check=True)
     await sandbox(kit)
-    await wait_for(kit, await run(kit), State.RUNNING)
+    await wait_for(kit, await run(kit), RunState.RUNNING)
 
 
 async def test_containers_share_the_address_of_their_pod(kit: Kit) -> None:
@@ -144,7 +144,7 @@ async def test_containers_share_the_address_of_their_pod(kit: Kit) -> None:
     first = await run(kit, "sh", "-c", "cat /proc/self/net/dev | /bin/busybox wc -l", name="one")
     second = await run(kit, "sh", "-c", "cat /proc/self/net/dev | /bin/busybox wc -l", name="two")
     for container_id in (first, second):
-        await wait_for(kit, container_id, State.EXITED)
+        await wait_for(kit, container_id, RunState.EXITED)
     assert await text(kit, first, LogOptions()) == await text(kit, second, LogOptions())
 
 
@@ -183,7 +183,7 @@ async def test_the_user_of_the_image_decides_whether_it_is_not_root(kit: Kit, us
     await kit.runtime.start(lambda uid: None)
     await sandbox(kit)
     if user == "65532":
-        await wait_for(kit, await run(kit, non_root=True), State.RUNNING)
+        await wait_for(kit, await run(kit, non_root=True), RunState.RUNNING)
     else:
         with pytest.raises(RuntimeFailure, match="non-numeric user" if user else "image will run as root"):
             await run(kit, non_root=True)
@@ -207,7 +207,7 @@ async def test_the_termination_message_is_read(kit: Kit) -> None:
     await kit.runtime.start(lambda uid: None)
     await sandbox(kit)
     container_id = await run(kit, "sh", "-c", "echo because > /dev/termination-log; exit 1")
-    assert (await wait_for(kit, container_id, State.EXITED)).message == "because\n"
+    assert (await wait_for(kit, container_id, RunState.EXITED)).message == "because\n"
     await kit.runtime.remove_pod(UID)
 
 
@@ -240,11 +240,11 @@ async def test_a_privileged_container_gets_what_the_machine_has(kit: Kit) -> Non
     await kit.runtime.start(lambda uid: None)
     await sandbox(kit)
     container_id = await run(kit, "sh", "-c", PRIVILEGED, privileged=True)
-    ended = await wait_for(kit, container_id, State.EXITED)
+    ended = await wait_for(kit, container_id, RunState.EXITED)
     said = await text(kit, container_id, LogOptions())
     assert (ended.exit_code, said.split()) == (0, [b"Seccomp:", b"0"]), said
     everything = await run(kit, "sh", "-c", "/bin/busybox chroot / true", name="all", add_capabilities=("ALL",))
-    assert (await wait_for(kit, everything, State.EXITED)).exit_code == 0
+    assert (await wait_for(kit, everything, RunState.EXITED)).exit_code == 0
     await kit.runtime.remove_pod(UID)
 
 
@@ -260,7 +260,7 @@ async def test_the_kernel_has_the_limits_of_a_container(kit: Kit) -> None:
     await sandbox(kit)
     script = f"cat /proc/self/oom_score_adj; if test -d /sys/fs/cgroup/memory; then {CGROUP_1} else {CGROUP_2}; fi 2>&1"
     container_id = await run(kit, "sh", "-c", script, cpu_millis=5, memory_bytes=1 << 25, oom_score=900)
-    await wait_for(kit, container_id, State.EXITED)
+    await wait_for(kit, container_id, RunState.EXITED)
     score, *found = (await text(kit, container_id, LogOptions())).split()
     assert score == b"900"
     one, two = [b"2", b"1000", b"33554432", b"33554432"], [b"1", b"1000", b"100000", b"33554432", b"0"]

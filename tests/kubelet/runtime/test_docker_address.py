@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.kubelet.runtime.docker.address import SOCKET, Address, find_address
+from orchestrator.kubelet.runtime.docker.address import DEFAULT_SOCKET, EngineAddress, find_address
 
 
 def context(home: Path, name: str, host: str, *, current: bool = True) -> None:
@@ -20,15 +20,15 @@ def context(home: Path, name: str, host: str, *, current: bool = True) -> None:
 
 
 def test_without_any_setting_it_is_the_usual_socket(tmp_path: Path) -> None:
-    assert find_address({"HOME": str(tmp_path)}) == Address(f"unix://{SOCKET}")
+    assert find_address({"HOME": str(tmp_path)}) == EngineAddress(f"unix://{DEFAULT_SOCKET}")
 
 
 def test_docker_host_wins_over_the_current_context(tmp_path: Path) -> None:
     context(tmp_path, "rootless", "unix:///run/user/1000/docker.sock")
     home = {"HOME": str(tmp_path)}
-    assert find_address(home) == Address("unix:///run/user/1000/docker.sock", "rootless")
-    assert find_address(home | {"DOCKER_HOST": "unix:///other.sock"}) == Address("unix:///other.sock")
-    assert find_address(home | {"DOCKER_CONTEXT": "default"}) == Address(f"unix://{SOCKET}")
+    assert find_address(home) == EngineAddress("unix:///run/user/1000/docker.sock", "rootless")
+    assert find_address(home | {"DOCKER_HOST": "unix:///other.sock"}) == EngineAddress("unix:///other.sock")
+    assert find_address(home | {"DOCKER_CONTEXT": "default"}) == EngineAddress(f"unix://{DEFAULT_SOCKET}")
 
 
 def test_an_unknown_context_is_an_error(tmp_path: Path) -> None:
@@ -38,6 +38,6 @@ def test_an_unknown_context_is_an_error(tmp_path: Path) -> None:
 
 def test_only_a_socket_of_this_machine_is_usable(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
-    assert not Address(f"unix://{tmp_path}/file").is_usable()
-    assert not Address(f"unix://{tmp_path}/missing").is_usable()
-    assert not Address("tcp://127.0.0.1:2375").is_usable()
+    assert not EngineAddress(f"unix://{tmp_path}/file").is_usable()
+    assert not EngineAddress(f"unix://{tmp_path}/missing").is_usable()
+    assert not EngineAddress("tcp://127.0.0.1:2375").is_usable()

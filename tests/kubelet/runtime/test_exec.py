@@ -7,14 +7,14 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from orchestrator.kubelet.runtime.answering import Answered
+from orchestrator.kubelet.runtime.answering import FinishedSession
 from orchestrator.kubelet.runtime.errors import ExecTimeout
-from orchestrator.kubelet.runtime.exec import MAX_EXEC_OUTPUT, result_of
+from orchestrator.kubelet.runtime.exec import MAX_EXEC_OUTPUT, collect_exec_result
 
 PIECE = 1000
 
 
-class Talker(Answered):
+class Talker(FinishedSession):
     """Sends ``pieces`` frames of output, ``pause`` seconds apart."""
 
     def __init__(self, pieces: int, pause: float = 0.0) -> None:
@@ -33,7 +33,7 @@ class Talker(Answered):
 
 async def test_all_output_is_read_and_the_beginning_is_kept() -> None:
     talker = Talker(100)
-    result = await result_of(talker, ["talk"], 1.0)
+    result = await collect_exec_result(talker, ["talk"], 1.0)
     assert (result.code, result.output) == (3, b"x" * MAX_EXEC_OUTPUT)
     assert not talker.left, "a program that nobody hears blocks"
     assert talker.closed
@@ -42,5 +42,5 @@ async def test_all_output_is_read_and_the_beginning_is_kept() -> None:
 async def test_a_command_that_takes_too_long_is_closed() -> None:
     talker = Talker(100, pause=1.0)
     with pytest.raises(ExecTimeout, match='command "talk" timed out after 5s'):
-        await result_of(talker, ["talk"], 5.0)
+        await collect_exec_result(talker, ["talk"], 5.0)
     assert talker.closed

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.kubelet.runtime.process.images import Images, Program
+from orchestrator.kubelet.runtime.process.images import ImagePrograms, Program
 
 
 @pytest.mark.parametrize(
@@ -21,5 +21,5 @@ from orchestrator.kubelet.runtime.process.images import Images, Program
     ],
 )
 def test_a_shell_takes_a_command(image: str, command: list[str], args: list[str], argv: list[str]) -> None:
-    images = Images({"own": Program(("/bin/own",))})
-    assert images.get(image, "Never").run_by(command, args) == argv
+    images = ImagePrograms({"own": Program(("/bin/own",))})
+    assert images.get(image, "Never").build_argv(command, args) == argv

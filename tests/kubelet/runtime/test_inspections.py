@@ -2,14 +2,14 @@ from __future__ import annotations
 
 import asyncio
 
-from orchestrator.kubelet.runtime.docker.inspections import Inspections
+from orchestrator.kubelet.runtime.docker.inspections import InspectCache
 
 
 class Engine:
     """Numbers its replies, each of which takes a second."""
 
     def __init__(self) -> None:
-        self.inspections = Inspections()
+        self.inspections = InspectCache()
         self.asked = 0
 
     async def inspect(self, container_id):
@@ -19,14 +19,14 @@ class Engine:
         return reply
 
     async def number(self, summary="running"):
-        return (await self.inspections.of("web", summary, self.inspect))["number"]
+        return (await self.inspections.get_or_inspect("web", summary, self.inspect))["number"]
 
 
 async def test_a_container_is_inspected_again_after_an_event_or_a_change_in_the_list() -> None:
     engine = Engine()
     with engine.inspections.listening():
         assert [await engine.number(), await engine.number()] == [1, 1]
-        engine.inspections.changed("web")
+        engine.inspections.invalidate("web")
         assert [await engine.number(), await engine.number()] == [2, 2]
         assert [await engine.number("exited"), await engine.number("exited")] == [3, 3]
 
@@ -34,7 +34,7 @@ async def test_a_container_is_inspected_again_after_an_event_or_a_change_in_the_
 async def test_a_reply_that_an_event_overtook_is_not_remembered() -> None:
     engine = Engine()
     with engine.inspections.listening():
-        asyncio.get_running_loop().call_later(0.5, engine.inspections.changed, "web")
+        asyncio.get_running_loop().call_later(0.5, engine.inspections.invalidate, "web")
         assert [await engine.number(), await engine.number()] == [1, 2]
 
 
@@ -47,4 +47,4 @@ async def test_nothing_is_remembered_from_a_time_without_events() -> None:
         await asyncio.sleep(0.5)
     with engine.inspections.listening():
         assert await interrupted == 4
-        assert engine.inspections.last("web") is None
+        assert engine.inspections.get_cached("web") is None

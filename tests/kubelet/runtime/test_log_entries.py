@@ -4,7 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.kubelet.runtime.docker.log_entries import ENTRY_BYTES, Entries, Entry, Lines, entries_of_tail
+from orchestrator.kubelet.runtime.docker.log_entries import (
+    ENTRY_BYTES,
+    LineJoiner,
+    LogEntry,
+    LogEntryParser,
+    count_tail_entries,
+)
 
 TIME = b"2026-01-02T03:04:05.000000006Z"
 
@@ -16,27 +22,32 @@ def frame(text: bytes, stream: int = 1) -> bytes:
 @pytest.mark.parametrize("size", [1, 7, 10_000])
 def test_frames_are_entries_however_they_arrive(size: int) -> None:
     data = frame(TIME + b" one\n") + frame(TIME + b" two\n", 2)
-    entries = Entries(tty=False, timestamps=True)
+    entries = LogEntryParser(tty=False, timestamps=True)
     found = [entry for at in range(0, len(data), size) for entry in entries.feed(data[at : at + size])]
-    assert found == [Entry(1, TIME, b"one\n"), Entry(2, TIME, b"two\n")]
+    assert found == [LogEntry(1, TIME, b"one\n"), LogEntry(2, TIME, b"two\n")]
 
 
 @pytest.mark.parametrize("size", [1, 1000, 100_000])
 def test_the_output_of_a_terminal_is_split_where_the_engine_split_it(size: int) -> None:
     part, rest = b"x" * ENTRY_BYTES, b"y z\r\n"
     data = b"".join(TIME + b" " + text for text in (part, rest, b"$ "))
-    entries = Entries(tty=True, timestamps=True)
+    entries = LogEntryParser(tty=True, timestamps=True)
     found = [entry for at in range(0, len(data), size) for entry in entries.feed(data[at : at + size])]
-    assert [*found, *entries.end()] == [Entry(1, TIME, text) for text in (part, rest, b"$ ")]
+    assert [*found, *entries.flush()] == [LogEntry(1, TIME, text) for text in (part, rest, b"$ ")]
 
 
 def test_a_line_of_several_entries_has_one_timestamp() -> None:
-    lines = Lines()
-    entries = (Entry(1, TIME, b"a"), Entry(2, TIME, b"err\n"), Entry(1, TIME, b"b\n"), Entry(1, TIME, b"c\n"))
-    shown = [lines.show(entry) for entry in entries]
+    lines = LineJoiner()
+    entries = (
+        LogEntry(1, TIME, b"a"),
+        LogEntry(2, TIME, b"err\n"),
+        LogEntry(1, TIME, b"b\n"),
+        LogEntry(1, TIME, b"c\n"),
+    )
+    shown = [lines.format_entry(entry) for entry in entries]
     assert shown == [TIME + b" a", TIME + b" err\n", b"b\n", TIME + b" c\n"]
 
 
 def test_the_entries_of_the_last_lines_are_counted() -> None:
-    entries = [Entry(1, b"", text) for text in (b"a\n", b"b", b"b\n", b"c\n")]
-    assert [entries_of_tail(entries, lines) for lines in (1, 2, 3, 4)] == [1, 3, 5, 5]
+    entries = [LogEntry(1, b"", text) for text in (b"a\n", b"b", b"b\n", b"c\n")]
+    assert [count_tail_entries(entries, lines) for lines in (1, 2, 3, 4)] == [1, 3, 5, 5]

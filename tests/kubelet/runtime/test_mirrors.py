@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.kubelet.runtime.docker.mirrors import full_name, mirrored
+from orchestrator.kubelet.runtime.docker.mirrors import full_name, mirror_names
 
 
 @pytest.mark.parametrize(
@@ -24,6 +24,6 @@ def test_a_name_is_completed(image: str, full: str) -> None:
 
 def test_mirrors_keep_the_path_of_the_image() -> None:
     mirrors = {"docker.io": ["one:5000", "two/hub"], "*": ["all"]}
-    assert mirrored("nginx:1", mirrors) == ["one:5000/library/nginx:1", "two/hub/library/nginx:1"]
-    assert mirrored("quay.io/team/app", mirrors) == ["all/team/app"]
-    assert mirrored("quay.io/team/app", {}) == []
+    assert mirror_names("nginx:1", mirrors) == ["one:5000/library/nginx:1", "two/hub/library/nginx:1"]
+    assert mirror_names("quay.io/team/app", mirrors) == ["all/team/app"]
+    assert mirror_names("quay.io/team/app", {}) == []

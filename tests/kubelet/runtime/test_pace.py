@@ -4,15 +4,15 @@ import asyncio
 
 import pytest
 
-from orchestrator.kubelet.runtime.docker.pace import Pace
+from orchestrator.kubelet.runtime.docker.pace import ConcurrencyLimiter
 
 
-async def waits(pace: Pace, *durations: float) -> list[float]:
+async def waits(pace: ConcurrencyLimiter, *durations: float) -> list[float]:
     loop = asyncio.get_running_loop()
     began = loop.time()
 
     async def operate(seconds: float) -> float:
-        async with pace.take():
+        async with pace.hold_slot():
             waited = loop.time() - began
             await asyncio.sleep(seconds)
         return waited
@@ -21,10 +21,10 @@ async def waits(pace: Pace, *durations: float) -> list[float]:
 
 
 async def test_operations_take_turns() -> None:
-    assert await waits(Pace(2, 5), 1, 1, 1) == pytest.approx([0, 0, 1])
+    assert await waits(ConcurrencyLimiter(2, 5), 1, 1, 1) == pytest.approx([0, 0, 1])
 
 
 async def test_hanging_operations_delay_others_only_briefly_and_free_their_place_once() -> None:
-    pace = Pace(2, 5)
+    pace = ConcurrencyLimiter(2, 5)
     for _ in range(2):
         assert await waits(pace, 100, 100, 100) == pytest.approx([0, 0, 5])

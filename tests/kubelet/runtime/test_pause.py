@@ -7,21 +7,21 @@ import tarfile
 
 import pytest
 
-from orchestrator.kubelet.runtime.docker.pause import archive, program
+from orchestrator.kubelet.runtime.docker.pause import build_pause_archive, build_pause_executable
 
 
 @pytest.mark.parametrize(("architecture", "machine", "size"), [("amd64", 62, 152), ("arm64", 183, 188)])
 def test_it_is_a_small_static_executable(architecture: str, machine: int, size: int) -> None:
-    made = program(architecture)
+    made = build_pause_executable(architecture)
     assert made[:6] == b"\x7fELF\x02\x01"
     assert (int.from_bytes(made[18:20], "little"), len(made)) == (machine, size)
 
 
 def test_an_unknown_architecture_is_an_error() -> None:
     with pytest.raises(ValueError, match="expected one of amd64, arm64, found s390x"):
-        program("s390x")
+        build_pause_executable("s390x")
 
 
 def test_the_archive_contains_only_the_program() -> None:
-    with tarfile.open(fileobj=io.BytesIO(archive("amd64"))) as tar:
+    with tarfile.open(fileobj=io.BytesIO(build_pause_archive("amd64"))) as tar:
         assert [(one.name, one.mode) for one in tar.getmembers()] == [("pause", 0o755)]

@@ -7,8 +7,13 @@ from pathlib import Path
 
 import msgspec
 
-from orchestrator.kubelet.runtime.docker.pod_network import TENTATIVE, DockerNetwork, settle, specification
-from orchestrator.kubelet.runtime.docker.resolvers import with_resolver, write_resolver
+from orchestrator.kubelet.runtime.docker.pod_network import (
+    TENTATIVE,
+    DockerNetwork,
+    network_spec,
+    skip_duplicate_address_detection,
+)
+from orchestrator.kubelet.runtime.docker.resolvers import add_resolv_conf_mount, write_resolv_conf
 from orchestrator.kubelet.runtime.docker.specification import sandbox_spec
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, Mount, SandboxConfig
 
@@ -18,17 +23,17 @@ CONTAINER = ContainerConfig("c", 0, "nginx", "sha256:1")
 
 
 def test_the_network_has_the_range_and_the_bridge_of_the_cluster() -> None:
-    made = specification(NETWORK, 20)
+    made = network_spec(NETWORK, 20)
     assert made["IPAM"] == {"Config": [{"Subnet": "10.240.16.0/20", "Gateway": "10.240.16.1"}]}
     assert made["Options"] == {"com.docker.network.bridge.name": "pdabc"}
 
 
 def test_it_has_a_range_of_each_family_in_clusters_with_two() -> None:
-    made = specification(NETWORK._replace(ipv6=ipaddress.IPv6Network("fd00:1::/64")), 28)
+    made = network_spec(NETWORK._replace(ipv6=ipaddress.IPv6Network("fd00:1::/64")), 28)
     assert made["EnableIPv6"]
     assert made["IPAM"]["Config"][1] == {"Subnet": "fd00:1::/64", "Gateway": "fd00:1::1"}
     assert made["Options"]["com.docker.network.bridge.gateway_mode_ipv6"] == "nat-unprotected"
-    assert "EnableIPv6" not in specification(NETWORK, 28)
+    assert "EnableIPv6" not in network_spec(NETWORK, 28)
 
 
 class Address(dict[str, int]):
@@ -54,12 +59,12 @@ class Netlink:
 def test_the_bridge_has_its_address_before_the_first_pod() -> None:
     for flags, calls in ((0x80, []), (0x80 | TENTATIVE, [("del", 0), ("add", 2)])):
         netlink = Netlink(flags)
-        settle(netlink, "pdabc", ipaddress.IPv6Network("fd00:1::/64"))
+        skip_duplicate_address_detection(netlink, "pdabc", ipaddress.IPv6Network("fd00:1::/64"))
         assert netlink.calls == calls
 
 
 def test_newer_engines_are_told_to_let_other_machines_in() -> None:
-    assert specification(NETWORK, 28)["Options"]["com.docker.network.bridge.gateway_mode_ipv4"] == "nat-unprotected"
+    assert network_spec(NETWORK, 28)["Options"]["com.docker.network.bridge.gateway_mode_ipv4"] == "nat-unprotected"
 
 
 def test_pods_join_it_unless_they_have_the_network_of_the_node() -> None:
@@ -70,10 +75,10 @@ def test_pods_join_it_unless_they_have_the_network_of_the_node() -> None:
 
 
 def test_containers_see_the_name_servers_of_the_pod(tmp_path: Path) -> None:
-    assert with_resolver(CONTAINER, tmp_path) is CONTAINER
-    write_resolver(tmp_path, POD)
-    mounts = with_resolver(CONTAINER, tmp_path).mounts
+    assert add_resolv_conf_mount(CONTAINER, tmp_path) is CONTAINER
+    write_resolv_conf(tmp_path, POD)
+    mounts = add_resolv_conf_mount(CONTAINER, tmp_path).mounts
     assert [one.target for one in mounts] == ["/etc/resolv.conf"]
     assert Path(mounts[0].source).read_text() == "nameserver 10.96.0.10\nsearch default.svc\n"
     own = msgspec.structs.replace(CONTAINER, mounts=(Mount("/mine", "/etc/resolv.conf"),))
-    assert with_resolver(own, tmp_path) is own
+    assert add_resolv_conf_mount(own, tmp_path) is own

@@ -7,7 +7,12 @@ from typing import Any
 import pytest
 
 from orchestrator.kubelet.runtime.docker import privileges
-from orchestrator.kubelet.runtime.docker.privileges import CAPABILITIES, Privileges, withheld_of, without
+from orchestrator.kubelet.runtime.docker.privileges import (
+    CAPABILITIES,
+    CapabilityLimits,
+    drop_withheld_capabilities,
+    missing_capabilities,
+)
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ExecResult
 
@@ -23,7 +28,7 @@ EVERY = (1 << len(CAPABILITIES)) - 1
     ],
 )
 def test_capabilities_are_named_by_their_number(held: int, expected: tuple[str, ...]) -> None:
-    assert withheld_of(held) == expected
+    assert missing_capabilities(held) == expected
 
 
 def host(**fields: Any) -> dict[str, Any]:
@@ -31,16 +36,16 @@ def host(**fields: Any) -> dict[str, Any]:
 
 
 def test_an_engine_that_lacks_nothing_gets_the_same_settings() -> None:
-    assert without(host(Privileged=True), ()) == host(Privileged=True)
+    assert drop_withheld_capabilities(host(Privileged=True), ()) == host(Privileged=True)
 
 
 def test_all_capabilities_are_all_that_there_are() -> None:
-    made = without(host(CapAdd=["ALL"], CapDrop=["CHOWN"]), ("SYS_RESOURCE",))
+    made = drop_withheld_capabilities(host(CapAdd=["ALL"], CapDrop=["CHOWN"]), ("SYS_RESOURCE",))
     assert made == host(CapAdd=["ALL"], CapDrop=["CHOWN", "SYS_RESOURCE"])
 
 
 def test_a_mount_of_the_user_at_sys_stays() -> None:
-    made = without(host(Privileged=True, Binds=["/elsewhere:/sys:ro"]), ("SYS_RESOURCE",))
+    made = drop_withheld_capabilities(host(Privileged=True, Binds=["/elsewhere:/sys:ro"]), ("SYS_RESOURCE",))
     assert made["Binds"] == ["/elsewhere:/sys:ro"]
 
 
@@ -57,6 +62,6 @@ async def test_only_an_engine_that_lacks_a_capability_gets_other_settings(
         return ExecResult(0, b"000001fffeffffff\n")
 
     monkeypatch.setattr(privileges, "run_tool", run_tool)
-    found = await Privileges().grant(None, host(Privileged=True))  # type: ignore[arg-type]
+    found = await CapabilityLimits().restrict_host_config(None, host(Privileged=True))  # type: ignore[arg-type]
     assert found["Privileged"] is privileged
     assert found["CapDrop"] == ([] if privileged else ["SYS_RESOURCE"])

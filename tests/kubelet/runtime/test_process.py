@@ -15,11 +15,11 @@ from orchestrator.daemon.ports import free_port
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.disk import end_shim, shim_pid
 from orchestrator.kubelet.runtime.process.figures import start_ticks
-from orchestrator.kubelet.runtime.process.images import Images
-from orchestrator.kubelet.runtime.process.link import is_served
+from orchestrator.kubelet.runtime.process.images import ImagePrograms
+from orchestrator.kubelet.runtime.process.link import is_shim_listening
 from orchestrator.kubelet.runtime.process.network import LoopbackNetwork
 from orchestrator.kubelet.runtime.process.runtime import ProcessRuntime
-from orchestrator.kubelet.runtime.runtime import ContainerConfig, HostPort, LogOptions, Mount, SandboxConfig, State
+from orchestrator.kubelet.runtime.runtime import ContainerConfig, HostPort, LogOptions, Mount, RunState, SandboxConfig
 from tests.kubelet.runtime_conformance import ANY, REAL, UID, Kit, Promise, find, run, sandbox, text, wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
@@ -29,7 +29,7 @@ FOREVER = ("sh", "-c", "trap 'exit 0' TERM; echo up; while :; do sleep 0.05; don
 
 @pytest.fixture
 async def kit(tmp_path: Path) -> AsyncIterator[Kit]:
-    runtime = ProcessRuntime(tmp_path / "pods", Images(), LoopbackNetwork(os.getpid()))
+    runtime = ProcessRuntime(tmp_path / "pods", ImagePrograms(), LoopbackNetwork(os.getpid()))
     yield Kit(runtime, "podium/sh", shell=True, run_forever=FOREVER)
     for pod in await runtime.pods():
         await runtime.remove_pod(pod.uid)
@@ -51,7 +51,7 @@ async def said(kit: Kit, container_id: str) -> bytes:
 async def again(kit: Kit, tmp_path: Path) -> Kit:
     """A new runtime on the same directory, as after the daemon was killed."""
     await kit.runtime.close()
-    runtime = ProcessRuntime(tmp_path / "pods", Images(), LoopbackNetwork())
+    runtime = ProcessRuntime(tmp_path / "pods", ImagePrograms(), LoopbackNetwork())
     await runtime.start(lambda uid: None)
     return Kit(runtime, kit.image, shell=True, run_forever=FOREVER)
 
@@ -74,7 +74,7 @@ async def test_an_exit_while_the_daemon_is_down_is_known_afterwards(kit: Kit, tm
     await asyncio.sleep(0.5)
     other = await again(kit, tmp_path)
     found = await find(other, container_id)
-    assert (found.state, found.exit_code) == (State.EXITED, 9)
+    assert (found.state, found.exit_code) == (RunState.EXITED, 9)
     assert await text(other, container_id, LogOptions()) == b"last words\n"
     await other.runtime.remove_pod(UID)
 
@@ -90,11 +90,11 @@ async def test_a_partially_created_sandbox_is_created_again(kit: Kit, tmp_path: 
     assert held is not None
     assert held.sandbox is not None
     assert not held.sandbox.ready
-    assert not is_served(tmp_path / "pods" / UID)
+    assert not is_shim_listening(tmp_path / "pods" / UID)
     made = await other.runtime.create_sandbox(SandboxConfig(UID, "default", "pod-1", 1))
     assert made.ready
     assert made.ip == held.sandbox.ip
-    await wait_for(other, await run(other), State.RUNNING)
+    await wait_for(other, await run(other), RunState.RUNNING)
     await other.runtime.remove_pod(UID)
 
 
@@ -105,7 +105,7 @@ async def test_an_orphaned_shim_can_be_ended_with_its_programs(kit: Kit, tmp_pat
     program = int(await said(kit, container_id))
     await kit.runtime.close()
     await asyncio.to_thread(end_shim, tmp_path / "pods" / UID)
-    assert not is_served(tmp_path / "pods" / UID)
+    assert not is_shim_listening(tmp_path / "pods" / UID)
     assert start_ticks(program) == 0
     end_shim(tmp_path / "nowhere")
 
@@ -127,7 +127,7 @@ async def test_a_lost_shim_ends_its_pod(kit: Kit, tmp_path: Path) -> None:
     container_id = await run(kit, "sh", "-c", "echo $PPID; exec sleep 60")
     shim = await said(kit, container_id)
     os.kill(int(shim), signal.SIGKILL)
-    assert (await wait_for(kit, container_id, State.EXITED)).exit_code == 137
+    assert (await wait_for(kit, container_id, RunState.EXITED)).exit_code == 137
     pod = await kit.runtime.observe(UID)
     assert pod is not None
     assert pod.sandbox is not None
@@ -140,7 +140,7 @@ async def test_background_processes_end_with_their_container(kit: Kit) -> None:
     container_id = await run(kit, "sh", "-c", "sleep 61 & echo $!; wait")
     child = await said(kit, container_id)
     await kit.runtime.kill_container(container_id)
-    await wait_for(kit, container_id, State.EXITED)
+    await wait_for(kit, container_id, RunState.EXITED)
     assert start_ticks(int(child)) == 0
 
 
@@ -151,7 +151,7 @@ async def test_mounts_are_found_below_the_working_directory(kit: Kit, tmp_path: 
     await sandbox(kit)
     mounts = (Mount(str(tmp_path / "config"), "/etc/config"),)
     container_id = await run(kit, "sh", "-c", "cat $PODIUM_ROOT/etc/config/key etc/config/key", mounts=mounts)
-    await wait_for(kit, container_id, State.EXITED)
+    await wait_for(kit, container_id, RunState.EXITED)
     assert await text(kit, container_id, LogOptions()) == b"valuevalue"
 
 
@@ -159,7 +159,7 @@ async def test_the_termination_message_is_read(kit: Kit) -> None:
     await kit.runtime.start(lambda uid: None)
     await sandbox(kit)
     container_id = await run(kit, "sh", "-c", "printf because > dev/termination-log; exit 1")
-    assert (await wait_for(kit, container_id, State.EXITED)).message == "because"
+    assert (await wait_for(kit, container_id, RunState.EXITED)).message == "because"
 
 
 async def test_the_demo_web_server_answers_at_the_pods_address(kit: Kit) -> None:
@@ -206,7 +206,7 @@ async def test_a_detached_process_ends_with_its_container_and_not_with_others(ki
     second = await run(kit, "sh", "-c", detach, name="second")
     ours, others = int(await said(kit, first)), int(await said(kit, second))
     await kit.runtime.kill_container(first)
-    await wait_for(kit, first, State.EXITED)
+    await wait_for(kit, first, RunState.EXITED)
     assert not await lives(kit, ours)
     assert start_ticks(others)
     await kit.runtime.remove_pod(UID)
@@ -267,7 +267,7 @@ async def test_privileges_can_be_given_up(kit: Kit) -> None:
     await sandbox(kit)
     fields = {"no_new_privileges": True, "add_capabilities": ("CAP_NET_BIND_SERVICE",), "drop_capabilities": ("ALL",)}
     container_id = await run(kit, "grep", "-E", "^(CapBnd|NoNewPrivs)", "/proc/self/status", **fields)
-    await wait_for(kit, container_id, State.EXITED)
+    await wait_for(kit, container_id, RunState.EXITED)
     found = dict(line.split(b":\t") for line in (await text(kit, container_id, LogOptions())).splitlines())
     assert found[b"NoNewPrivs"] == b"1"
     if os.geteuid() == 0:
@@ -283,4 +283,4 @@ async def test_the_built_in_server_stops_without_traffic(kit: Kit) -> None:
     await kit.runtime.start_container(container_id)
     await said(kit, container_id)
     await kit.runtime.stop_container(container_id)
-    assert (await wait_for(kit, container_id, State.EXITED)).exit_code == 0
+    assert (await wait_for(kit, container_id, RunState.EXITED)).exit_code == 0

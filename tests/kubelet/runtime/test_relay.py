@@ -10,7 +10,7 @@ import pytest
 from orchestrator.composition.second_family import has_ipv6
 from orchestrator.daemon.ports import free_port
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.process.host_ports import HostPorts
+from orchestrator.kubelet.runtime.process.host_ports import HostPortForwarder
 from orchestrator.kubelet.runtime.process.relay import UdpRelay
 from orchestrator.kubelet.runtime.runtime import HostPort
 
@@ -53,7 +53,7 @@ async def test_udp_replies_reach_their_clients() -> None:
 async def test_a_port_that_is_in_use_is_an_error_that_names_it() -> None:
     async with await asyncio.start_server(lambda reader, writer: None, "127.0.0.1", 0) as server:
         port = server.sockets[0].getsockname()[1]
-        ports = HostPorts(shared=False)
+        ports = HostPortForwarder(shared=False)
         with pytest.raises(RuntimeFailure, match=f"cannot listen on host port 127.0.0.1:{port}"):
             await ports.open("uid", ["127.0.0.2"], (HostPort(port, 80, "TCP", "127.0.0.1"),))
 
@@ -61,7 +61,7 @@ async def test_a_port_that_is_in_use_is_an_error_that_names_it() -> None:
 @pytest.mark.skipif(not has_ipv6(), reason="IPv6 is disabled")
 @pytest.mark.parametrize("protocol", ["TCP", "UDP"])
 async def test_a_pod_may_have_a_host_port_at_all_addresses_of_each_ip_family(protocol: str) -> None:
-    ports, number = HostPorts(shared=False), free_port()
+    ports, number = HostPortForwarder(shared=False), free_port()
     await ports.open("uid", ["127.0.0.2"], tuple(HostPort(number, 80, protocol, each) for each in ("0.0.0.0", "::")))
     ports.close_all()
 
@@ -72,7 +72,7 @@ async def test_a_host_port_of_ipv6_leads_to_a_program_that_listens_by_ipv4_alone
         writer.write(b"hello")
         writer.close()
 
-    ports, number = HostPorts(shared=False), free_port()
+    ports, number = HostPortForwarder(shared=False), free_port()
     async with await asyncio.start_server(greet, "127.0.0.1", 0) as server:
         container_port = server.sockets[0].getsockname()[1]
         await ports.open("uid", ["127.0.0.1", "::1"], (HostPort(number, container_port, "TCP", "::1"),))

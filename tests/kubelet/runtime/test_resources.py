@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.kubelet.runtime.docker.resources import resources
+from orchestrator.kubelet.runtime.docker.resources import resource_settings
 from orchestrator.kubelet.runtime.runtime import ContainerConfig
 
 NOTHING = {"CpuShares": 2, "OomScoreAdj": 0}
@@ -20,13 +20,13 @@ def config(cpu_millis: int = 0, cpu_request_millis: int = 0, memory_bytes: int =
     ("request_millis", "shares"), [(0, 2), (1, 2), (2, 2), (3, 3), (250, 256), (1000, 1024), (256_000, 262_144)]
 )
 def test_shares_follow_the_request(request_millis: int, shares: int) -> None:
-    assert resources(config(cpu_request_millis=request_millis)) == {"CpuShares": shares, "OomScoreAdj": 0}
+    assert resource_settings(config(cpu_request_millis=request_millis)) == {"CpuShares": shares, "OomScoreAdj": 0}
 
 
 @pytest.mark.parametrize(("limit_millis", "quota"), [(1, 1000), (10, 1000), (11, 1100), (500, 50_000), (2000, 200_000)])
 def test_the_quota_follows_the_limit(limit_millis: int, quota: int) -> None:
-    assert resources(config(limit_millis)) == {**NOTHING, "CpuPeriod": 100_000, "CpuQuota": quota}
+    assert resource_settings(config(limit_millis)) == {**NOTHING, "CpuPeriod": 100_000, "CpuQuota": quota}
 
 
 def test_a_memory_limit_includes_swap() -> None:
-    assert resources(config(memory_bytes=1 << 26)) == {**NOTHING, "Memory": 1 << 26, "MemorySwap": 1 << 26}
+    assert resource_settings(config(memory_bytes=1 << 26)) == {**NOTHING, "Memory": 1 << 26, "MemorySwap": 1 << 26}

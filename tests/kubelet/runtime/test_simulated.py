@@ -10,7 +10,7 @@ import pytest
 from actors import LoopClock
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule
 from orchestrator.kubelet.runtime.errors import ImageFailure, RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import ContainerConfig, LogOptions, Role, SandboxConfig, State
+from orchestrator.kubelet.runtime.runtime import ContainerConfig, ContainerRole, LogOptions, RunState, SandboxConfig
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
 from orchestrator.kubelet.usage import pod_usages
 from tests.kubelet.runtime_conformance import ANY, UID, Kit, Promise, find, run, sandbox, text
@@ -32,9 +32,9 @@ async def test_a_start_delay_passes_before_the_container_runs() -> None:
     await kit.runtime.start(told.append)
     await sandbox(kit)
     container_id = await run(kit)
-    assert (await find(kit, container_id)).state is State.CREATED
+    assert (await find(kit, container_id)).state is RunState.CREATED
     await LoopClock().sleep(3.1)
-    assert (await find(kit, container_id)).state is State.RUNNING
+    assert (await find(kit, container_id)).state is RunState.RUNNING
     assert told == [UID]
 
 
@@ -44,7 +44,7 @@ async def test_a_container_exits_after_its_run_time_with_its_exit_code() -> None
     container_id = await run(kit)
     await LoopClock().sleep(61.0)
     found = await find(kit, container_id)
-    assert (found.state, found.exit_code, found.finished_at - found.started_at) == (State.EXITED, 4, 60.0)
+    assert (found.state, found.exit_code, found.finished_at - found.started_at) == (RunState.EXITED, 4, 60.0)
 
 
 async def test_rules_match_pods_by_label() -> None:
@@ -65,7 +65,7 @@ async def test_cpu_usage_follows_the_behaviour() -> None:
     await sandbox(kit)
     await run(kit)
     await LoopClock().sleep(4.0)
-    [pod] = await kit.runtime.figures()
+    [pod] = await kit.runtime.collect_stats()
     assert pod.containers[0].cpu_nanoseconds == 1_000_000_000
 
 
@@ -87,15 +87,15 @@ async def test_an_init_container_succeeds_at_once_unless_its_behaviour_says_othe
     await sandbox(kit)
     ids = {}
     for image in ("nginx", "stuck", "bad"):
-        config = ContainerConfig(image, 0, image, "sha", role=Role.INIT)
+        config = ContainerConfig(image, 0, image, "sha", role=ContainerRole.INIT)
         ids[image] = await kit.runtime.create_container(UID, config)
         await kit.runtime.start_container(ids[image])
     await LoopClock().sleep(6.0)
     found = {image: await find(kit, one) for image, one in ids.items()}
     assert {image: (one.state, one.exit_code) for image, one in found.items()} == {
-        "nginx": (State.EXITED, 0),
-        "stuck": (State.RUNNING, 0),
-        "bad": (State.EXITED, 2),
+        "nginx": (RunState.EXITED, 0),
+        "stuck": (RunState.RUNNING, 0),
+        "bad": (RunState.EXITED, 2),
     }
 
 
@@ -103,10 +103,10 @@ async def test_a_run_shorter_than_the_listing_interval_is_seen_only_after_its_en
     kit = made(Rule(Behaviour(run_seconds=0.5, exit_code=1)))
     await sandbox(kit)
     container_id = await run(kit)
-    assert (await find(kit, container_id)).state is State.CREATED
+    assert (await find(kit, container_id)).state is RunState.CREATED
     await LoopClock().sleep(0.6)
     found = await find(kit, container_id)
-    assert (found.state, found.exit_code, found.finished_at - found.started_at) == (State.EXITED, 1, 0.5)
+    assert (found.state, found.exit_code, found.finished_at - found.started_at) == (RunState.EXITED, 1, 0.5)
 
 
 async def test_a_rule_by_label_can_let_the_pull_fail() -> None:

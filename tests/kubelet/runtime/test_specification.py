@@ -6,25 +6,25 @@ from typing import Any
 
 import pytest
 
-from orchestrator.kubelet.runtime.docker.specification import Joined, Spec, container_spec, sandbox_spec
+from orchestrator.kubelet.runtime.docker.specification import EngineSpec, JoinedNamespaces, container_spec, sandbox_spec
 from orchestrator.kubelet.runtime.runtime import (
     Confinement,
     ContainerConfig,
     HostPort,
-    Processes,
+    PidNamespaceMode,
+    PodSharedSettings,
     SandboxConfig,
-    Sharing,
 )
 
 
-def sandbox(**fields: Any) -> Spec:
+def sandbox(**fields: Any) -> EngineSpec:
     return sandbox_spec("owner", SandboxConfig("uid", "default", "web", 0, **fields))
 
 
-def container(image_user: str = "", target: str = "", **fields: Any) -> Spec:
+def container(image_user: str = "", target: str = "", **fields: Any) -> EngineSpec:
     config = ContainerConfig("app", 0, "image", "sha", **fields)
     pod = SandboxConfig("uid", "default", "web", 0)
-    return container_spec("owner", pod, config, Joined("S", target), "/message", image_user=image_user)
+    return container_spec("owner", pod, config, JoinedNamespaces("S", target), "/message", image_user=image_user)
 
 
 def test_host_ports_are_published_by_the_sandbox() -> None:
@@ -44,20 +44,20 @@ def test_dns_options_are_set_without_servers() -> None:
 @pytest.mark.parametrize(
     ("sharing", "target", "processes", "ipc"),
     [
-        (Sharing(), "", "", "container:S"),
-        (Sharing(), "T", "container:T", "container:S"),
-        (Sharing(Processes.POD), "T", "container:S", "container:S"),
-        (Sharing(Processes.NODE, host_ipc=True), "", "host", "host"),
+        (PodSharedSettings(), "", "", "container:S"),
+        (PodSharedSettings(), "T", "container:T", "container:S"),
+        (PodSharedSettings(PidNamespaceMode.POD), "T", "container:S", "container:S"),
+        (PodSharedSettings(PidNamespaceMode.NODE, host_ipc=True), "", "host", "host"),
     ],
 )
-def test_a_container_joins_namespaces(sharing: Sharing, target: str, processes: str, ipc: str) -> None:
+def test_a_container_joins_namespaces(sharing: PodSharedSettings, target: str, processes: str, ipc: str) -> None:
     host = container(target=target, sharing=sharing)["HostConfig"]
     assert (host["PidMode"], host["IpcMode"], host["NetworkMode"]) == (processes, ipc, "container:S")
 
 
 def test_the_handler_of_the_runtime_class_runs_sandbox_and_containers() -> None:
-    assert sandbox(sharing=Sharing(handler="kata"))["HostConfig"]["Runtime"] == "kata"
-    assert container(sharing=Sharing(handler="kata"))["HostConfig"]["Runtime"] == "kata"
+    assert sandbox(sharing=PodSharedSettings(handler="kata"))["HostConfig"]["Runtime"] == "kata"
+    assert container(sharing=PodSharedSettings(handler="kata"))["HostConfig"]["Runtime"] == "kata"
     assert "Runtime" not in sandbox()["HostConfig"]
 
 

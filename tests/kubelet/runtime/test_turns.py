@@ -6,19 +6,19 @@ import asyncio
 
 import pytest
 
-from orchestrator.kubelet.runtime.docker.turns import Turns
+from orchestrator.kubelet.runtime.docker.turns import GroupLock
 
 
 class Log:
     """Runs operations of one second and records which ran together."""
 
     def __init__(self, size: int) -> None:
-        self.turns = Turns(size)
+        self.turns = GroupLock(size)
         self.running: list[str] = []
         self.seen: list[str] = []
 
     async def run(self, kind: str) -> None:
-        async with self.turns.take(kind):
+        async with self.turns.hold(kind):
             self.running.append(kind)
             self.seen.append("".join(sorted(self.running)))
             try:

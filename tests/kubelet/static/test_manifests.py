@@ -7,19 +7,19 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.apiserver.nodes.references import first_reference
-from orchestrator.kubelet.static.manifests import Manifests
+from orchestrator.apiserver.nodes.references import find_api_reference
+from orchestrator.kubelet.static.manifests import ManifestReader
 
 WEB = "apiVersion: v1\nkind: Pod\nmetadata:\n  name: web\nspec:\n  containers:\n  - {name: app, image: 'web:1'}\n"
 POD = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web"}}
 POD |= {"spec": {"containers": [{"name": "app", "image": "web:1"}]}}
 
 
-def reader(path: Path, node: str = "node-1") -> Manifests:
-    return Manifests(path, node, first_reference)
+def reader(path: Path, node: str = "node-1") -> ManifestReader:
+    return ManifestReader(path, node, find_api_reference)
 
 
-def names(manifests: Manifests) -> list[str]:
+def names(manifests: ManifestReader) -> list[str]:
     return [pod["metadata"]["name"] for pod in manifests.read().pods.values()]
 
 

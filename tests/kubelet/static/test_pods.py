@@ -11,11 +11,11 @@ import pytest
 
 from orchestrator.client.kinds import EVENTS, NAMESPACES, NODES, PODS, Kind
 from orchestrator.client.node_usage import PodStats
-from orchestrator.composition.cluster import Cluster
-from orchestrator.composition.identities import MASTERS
+from orchestrator.composition.cluster import ClusterRuntime
+from orchestrator.composition.identities import ADMIN_IDENTITY
 from orchestrator.daemon.config import ClusterConfig
 from orchestrator.embedding.reasons import find_reason
-from orchestrator.kubelet.runtime.runtime import State
+from orchestrator.kubelet.runtime.runtime import RunState
 from tests.kubelet.static.test_manifests import WEB
 
 pytestmark = pytest.mark.slow
@@ -24,28 +24,28 @@ MIRROR = "kubernetes.io/config.mirror"
 
 
 @pytest.fixture
-async def cluster(tmp_path: Path) -> AsyncIterator[Cluster]:
+async def cluster(tmp_path: Path) -> AsyncIterator[ClusterRuntime]:
     (tmp_path / "web.yaml").write_text(WEB)
     behaviours = [{"image": "web:*", "stopSeconds": 10}, {"image": "once", "runSeconds": 5}]
     config = ClusterConfig(runtime="simulated", behaviours=behaviours, kubelet={"staticPodPath": str(tmp_path)})
-    async with Cluster(config, seed=1) as cluster:
+    async with ClusterRuntime(config, seed=1) as cluster:
         await asyncio.sleep(3)
         yield cluster
     cluster.node_factory.world.close()
 
 
-async def mirror(cluster: Cluster, after: float = 0.0) -> dict[str, Any]:
+async def mirror(cluster: ClusterRuntime, after: float = 0.0) -> dict[str, Any]:
     await asyncio.sleep(after)
     return await cluster.client.get(PODS, NAME, "default")
 
 
-def running(cluster: Cluster) -> list[tuple[str, str]]:
+def running(cluster: ClusterRuntime) -> list[tuple[str, str]]:
     """The id and the image of each container that runs."""
-    pods = cluster.node_factory.simulated["node-1"].held()
-    return [(one.id, one.image) for pod in pods for one in pod.containers if one.state is State.RUNNING]
+    pods = cluster.node_factory.simulated["node-1"].pods_nowait()
+    return [(one.id, one.image) for pod in pods for one in pod.containers if one.state is RunState.RUNNING]
 
 
-async def test_a_static_pod_has_a_mirror_that_its_node_owns(cluster: Cluster) -> None:
+async def test_a_static_pod_has_a_mirror_that_its_node_owns(cluster: ClusterRuntime) -> None:
     pod, node = await mirror(cluster), await cluster.client.get(NODES, "node-1")
     annotations, [owner] = pod["metadata"]["annotations"], pod["metadata"]["ownerReferences"]
     assert {name.rpartition(".")[2] for name in annotations} == {"hash", "mirror", "seen", "source"}
@@ -56,13 +56,13 @@ async def test_a_static_pod_has_a_mirror_that_its_node_owns(cluster: Cluster) ->
     assert await mirror(cluster, after=60) == pod, "nothing is written at rest"
 
 
-async def test_clients_find_it_by_the_uid_of_its_mirror(cluster: Cluster) -> None:
+async def test_clients_find_it_by_the_uid_of_its_mirror(cluster: ClusterRuntime) -> None:
     uid = (await mirror(cluster))["metadata"]["uid"]
     assert [pod.uid for pod in await cluster.system.ref("nodes/node-1").ask(PodStats(uid=uid))] == [uid]
 
 
 @pytest.mark.parametrize("grace", [None, 0])
-async def test_a_deleted_mirror_comes_back_and_the_pod_goes_on(cluster: Cluster, grace: int | None) -> None:
+async def test_a_deleted_mirror_comes_back_and_the_pod_goes_on(cluster: ClusterRuntime, grace: int | None) -> None:
     before, containers = await mirror(cluster), running(cluster)
     await cluster.client.delete(PODS, NAME, "default", grace_seconds=grace)
     after = await mirror(cluster, after=1)
@@ -72,7 +72,7 @@ async def test_a_deleted_mirror_comes_back_and_the_pod_goes_on(cluster: Cluster,
     assert running(cluster) == containers
 
 
-async def test_a_changed_manifest_starts_once_the_old_pod_has_ended(cluster: Cluster, tmp_path: Path) -> None:
+async def test_a_changed_manifest_starts_once_the_old_pod_has_ended(cluster: ClusterRuntime, tmp_path: Path) -> None:
     before = running(cluster)
     (tmp_path / "web.yaml").write_text(WEB.replace("web:1", "web:2"))
     await asyncio.sleep(9)
@@ -81,7 +81,7 @@ async def test_a_changed_manifest_starts_once_the_old_pod_has_ended(cluster: Clu
     assert [image for _, image in running(cluster)] == ["web:2"]
 
 
-async def test_a_renamed_pod_waits_for_its_host_port(cluster: Cluster, tmp_path: Path) -> None:
+async def test_a_renamed_pod_waits_for_its_host_port(cluster: ClusterRuntime, tmp_path: Path) -> None:
     text = WEB.replace("name: app", "name: app, ports: [{containerPort: 80, hostPort: 80}]")
     for name in ("first", "second"):
         (tmp_path / "web.yaml").write_text(text.replace("name: web", f"name: {name}"))
@@ -90,28 +90,30 @@ async def test_a_renamed_pod_waits_for_its_host_port(cluster: Cluster, tmp_path:
     assert (pod["metadata"]["name"], pod["status"]["phase"]) == ("second-node-1", "Running")
 
 
-async def test_pod_and_mirror_go_with_the_file(cluster: Cluster, tmp_path: Path) -> None:
+async def test_pod_and_mirror_go_with_the_file(cluster: ClusterRuntime, tmp_path: Path) -> None:
     (tmp_path / "web.yaml").unlink()
     await asyncio.sleep(14)
-    assert cluster.node_factory.simulated["node-1"].held() == []
+    assert cluster.node_factory.simulated["node-1"].pods_nowait() == []
     assert (await cluster.client.list(PODS)).items == []
 
 
-async def test_a_restarted_kubelet_keeps_pod_and_mirror(cluster: Cluster) -> None:
+async def test_a_restarted_kubelet_keeps_pod_and_mirror(cluster: ClusterRuntime) -> None:
     before, containers = await mirror(cluster), running(cluster)
     assert cluster.system.kill("nodes/node-1")
     assert await mirror(cluster, after=20) == before
     assert running(cluster) == containers
 
 
-async def test_a_manifest_that_changed_while_no_kubelet_ran_replaces_its_pod(cluster: Cluster, tmp_path: Path) -> None:
+async def test_a_manifest_that_changed_while_no_kubelet_ran_replaces_its_pod(
+    cluster: ClusterRuntime, tmp_path: Path
+) -> None:
     (tmp_path / "web.yaml").write_text(WEB.replace("web:1", "web:2"))
     assert cluster.system.kill("nodes/node-1")
     assert (await mirror(cluster, after=5))["spec"]["containers"][0]["image"] == "web:2"
     assert [image for _, image in running(cluster)] == ["web:2"]
 
 
-async def test_a_pod_that_has_ended_runs_again_only_after_a_reboot(cluster: Cluster, tmp_path: Path) -> None:
+async def test_a_pod_that_has_ended_runs_again_only_after_a_reboot(cluster: ClusterRuntime, tmp_path: Path) -> None:
     (tmp_path / "web.yaml").write_text(f"{WEB.replace('web:1', 'once')}  restartPolicy: Never")
     ended = await mirror(cluster, after=20)
     assert ended["status"]["phase"] == "Succeeded"
@@ -122,7 +124,7 @@ async def test_a_pod_that_has_ended_runs_again_only_after_a_reboot(cluster: Clus
     assert (await mirror(cluster, after=4))["status"]["phase"] == "Running"
 
 
-async def test_a_pod_runs_while_its_mirror_is_refused(cluster: Cluster, tmp_path: Path) -> None:
+async def test_a_pod_runs_while_its_mirror_is_refused(cluster: ClusterRuntime, tmp_path: Path) -> None:
     (tmp_path / "late.yaml").write_text(WEB.replace("name: web", "name: web\n  namespace: late"))
     (tmp_path / "broken.yaml").write_text("kind: Pod")
     await asyncio.sleep(5)
@@ -134,9 +136,9 @@ async def test_a_pod_runs_while_its_mirror_is_refused(cluster: Cluster, tmp_path
     assert (await cluster.client.get(PODS, NAME, "late"))["status"]["phase"] == "Running"
 
 
-async def test_why_names_the_manifests(cluster: Cluster, tmp_path: Path) -> None:
+async def test_why_names_the_manifests(cluster: ClusterRuntime, tmp_path: Path) -> None:
     async def why(kind: Kind, name: str, namespace: str = "") -> str:
-        found = await find_reason(cluster.client, cluster.api, MASTERS, kind, name, namespace)
+        found = await find_reason(cluster.client, cluster.api, ADMIN_IDENTITY, kind, name, namespace)
         return "" if found is None else found.line
 
     assert await why(NODES, "node-1") == ""
@@ -148,7 +150,7 @@ async def test_why_names_the_manifests(cluster: Cluster, tmp_path: Path) -> None
 
 
 async def test_a_node_without_manifests_deletes_a_mirror_and_does_not_run_it() -> None:
-    async with Cluster(ClusterConfig(runtime="simulated"), seed=1) as cluster:
+    async with ClusterRuntime(ClusterConfig(runtime="simulated"), seed=1) as cluster:
         spec = {"nodeName": "node-1", "containers": [{"name": "app", "image": "web:1"}]}
         metadata = {"name": NAME, "namespace": "default", "annotations": {MIRROR: "abc"}}
         await cluster.client.create(PODS, {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})

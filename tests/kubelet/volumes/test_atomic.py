@@ -5,15 +5,15 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from orchestrator.kubelet.volumes.atomic import File, write_atomically
+from orchestrator.kubelet.volumes.atomic import PayloadFile, write_atomically
 
 
-def files(**contents: str) -> dict[str, File]:
-    return {name: File(text.encode(), 0o640) for name, text in contents.items()}
+def files(**contents: str) -> dict[str, PayloadFile]:
+    return {name: PayloadFile(text.encode(), 0o640) for name, text in contents.items()}
 
 
 def test_files_are_read_through_the_data_link(tmp_path: Path) -> None:
-    assert write_atomically(tmp_path, files(key="one") | {"deep/er": File(b"two", 0o600)})
+    assert write_atomically(tmp_path, files(key="one") | {"deep/er": PayloadFile(b"two", 0o600)})
     assert (tmp_path / "key").read_text() == "one"
     assert (tmp_path / "deep" / "er").read_text() == "two"
     assert os.readlink(tmp_path / "key") == "..data/key"

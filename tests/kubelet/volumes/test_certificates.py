@@ -19,7 +19,7 @@ from orchestrator.client.kinds import NODES, PODCERTIFICATEREQUESTS, SERVICEACCO
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Identity
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.volumes.certificates import Credential, PodCertificates, new_key
+from orchestrator.kubelet.volumes.certificates import PodCertificates, PodCredential, generate_key
 from tests.kubelet.pods import container, manifest, view
 
 pytestmark = pytest.mark.real_loop
@@ -53,8 +53,8 @@ class Signer:
         self.certificates = PodCertificates(client, clock)
         self.pod = view(manifest(container(), uid="u1"))
 
-    async def credential(self) -> Credential:
-        return await self.certificates.credential(self.pod, "volume", 0, SOURCE, "node-1")
+    async def credential(self) -> PodCredential:
+        return await self.certificates.get_credential(self.pod, "volume", 0, SOURCE, "node-1")
 
     async def requests(self) -> list[dict[str, Any]]:
         return (await self.client.list(PODCERTIFICATEREQUESTS)).objects()
@@ -116,7 +116,7 @@ async def test_a_refused_request_fails_the_mount(signer: Signer) -> None:
 
 @pytest.mark.parametrize("kind", ["RSA3072", "ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519"])
 async def test_the_request_is_signed_with_the_key(kind: str) -> None:
-    key, proof = new_key(kind)
+    key, proof = generate_key(kind)
     request = x509.load_der_x509_csr(proof)
     assert request.is_signature_valid
     assert request.public_key() == load_pem_private_key(key, None).public_key()

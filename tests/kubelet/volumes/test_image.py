@@ -10,7 +10,7 @@ import pytest
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Logins
 from orchestrator.kubelet.volumes.image import ImageVolumes
-from orchestrator.kubelet.volumes.removal import remove_plainly
+from orchestrator.kubelet.volumes.removal import remove_directory
 
 pytestmark = pytest.mark.real_loop
 
@@ -37,17 +37,17 @@ async def logins(image: str) -> Logins:
 
 async def test_pods_share_the_files_of_an_image_until_the_last_is_gone(tmp_path: Path) -> None:
     runtime: Any = Unpacker()
-    volumes = ImageVolumes(runtime, tmp_path / "images", tmp_path / "volumes", remove_plainly)
+    volumes = ImageVolumes(runtime, tmp_path / "images", tmp_path / "volumes", remove_directory)
     links = [tmp_path / "volumes" / uid / "volumes" / "data" for uid in ("one", "two")]
     for link in (*links, *links):
         await volumes.prepare(link, {"reference": "a"}, logins)
         assert (link / "model").read_text() == "sha256:a"
     assert runtime.unpacked == ["sha256:a"]
     links[0].unlink()
-    await volumes.clean()
+    await volumes.remove_unused_images()
     assert (links[1] / "model").exists()
     links[1].unlink()
-    await volumes.clean()
+    await volumes.remove_unused_images()
     assert list((tmp_path / "images").iterdir()) == []
 
 
@@ -56,6 +56,6 @@ async def test_a_runtime_without_them_says_so(tmp_path: Path) -> None:
         name = "plain"
 
     runtime: Any = Plain()
-    volumes = ImageVolumes(runtime, tmp_path / "images", tmp_path / "volumes", remove_plainly)
+    volumes = ImageVolumes(runtime, tmp_path / "images", tmp_path / "volumes", remove_directory)
     with pytest.raises(RuntimeFailure, match="the plain runtime has no image volumes"):
         await volumes.prepare(tmp_path / "volumes" / "data", {"reference": "a"}, logins)

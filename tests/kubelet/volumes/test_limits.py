@@ -6,8 +6,8 @@ import os
 from pathlib import Path
 from typing import Any
 
-from orchestrator.kubelet.disk_limits import over_limit
-from orchestrator.kubelet.volumes.limits import overfull, used_bytes
+from orchestrator.kubelet.disk_limits import check_storage_limits
+from orchestrator.kubelet.volumes.limits import check_size_limits, measure_disk_usage
 from tests.kubelet.pods import container, observed, pod, running
 
 SPEC = {
@@ -24,16 +24,16 @@ def test_a_volume_above_its_limit_is_named(tmp_path: Path) -> None:
         (tmp_path / name / "below").mkdir(parents=True)
     (tmp_path / "any" / "large").write_bytes(os.urandom(64 * 1024))
     (tmp_path / "cache" / "small").write_bytes(os.urandom(8 * 1024))
-    assert overfull(SPEC, tmp_path) == ""
+    assert check_size_limits(SPEC, tmp_path) == ""
     (tmp_path / "cache" / "below" / "more").write_bytes(os.urandom(12 * 1024))
-    assert overfull(SPEC, tmp_path) == 'Usage of EmptyDir volume "cache" exceeds the limit "16Ki". '
+    assert check_size_limits(SPEC, tmp_path) == 'Usage of EmptyDir volume "cache" exceeds the limit "16Ki". '
 
 
 def test_a_file_with_two_names_counts_once(tmp_path: Path) -> None:
     (tmp_path / "a").write_bytes(os.urandom(8 * 1024))
     os.link(tmp_path / "a", tmp_path / "b")
     os.symlink("/dev/zero", tmp_path / "c")
-    assert used_bytes(tmp_path) < 16 * 1024
+    assert measure_disk_usage(tmp_path) < 16 * 1024
 
 
 class Disk:
@@ -50,6 +50,6 @@ async def test_a_container_above_its_limit_of_ephemeral_storage_is_named() -> No
     wanted = pod(container("free"), limited("wide", "2Mi"), limited("narrow", "1Mi"))
     seen = observed(running("free"), running("wide"), running("narrow"))
     expected = 'Container narrow exceeded its local ephemeral storage limit "1Mi". '
-    assert await over_limit(wanted, seen, Disk(), None) == expected
-    assert await over_limit(wanted, observed(), Disk(), None) == ""
-    assert await over_limit(wanted, seen, object(), None) == ""
+    assert await check_storage_limits(wanted, seen, Disk(), None) == expected
+    assert await check_storage_limits(wanted, observed(), Disk(), None) == ""
+    assert await check_storage_limits(wanted, seen, object(), None) == ""

@@ -7,22 +7,22 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.kubelet.downward import Place
+from orchestrator.kubelet.downward import PodPlacement
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes import memory
-from orchestrator.kubelet.volumes.memory import make_memory, memory_size, release_memory
+from orchestrator.kubelet.volumes.memory import create_memory_volume, memory_volume_size, release_memory_volumes
 
-PLACE = Place("node-1", "127.0.0.1", "", 1000, 1024**3)
+PLACE = PodPlacement("node-1", "127.0.0.1", "", 1000, 1024**3)
 
 
 @pytest.mark.parametrize(("limit", "size"), [(None, 1024**3), ("10Mi", 10 * 1024**2), ("5Gi", 1024**3)])
 def test_the_size_is_limited_by_volume_and_node(limit: str | None, size: int) -> None:
-    assert memory_size({"medium": "Memory", "sizeLimit": limit}, PLACE) == size
+    assert memory_volume_size({"medium": "Memory", "sizeLimit": limit}, PLACE) == size
 
 
 def test_huge_pages_are_refused() -> None:
     with pytest.raises(RuntimeFailure, match="medium HugePages-2Mi are not supported"):
-        memory_size({"medium": "HugePages-2Mi"}, PLACE)
+        memory_volume_size({"medium": "HugePages-2Mi"}, PLACE)
 
 
 def test_without_the_permission_to_mount_the_volume_is_in_shared_memory(
@@ -32,19 +32,19 @@ def test_without_the_permission_to_mount_the_volume_is_in_shared_memory(
     shared = tmp_path / "shm"
     shared.mkdir()
     folder = tmp_path / "uid" / "volumes" / "cache"
-    make_memory(folder, 1024, None, shared)
+    create_memory_volume(folder, 1024, None, shared)
     (folder / "file").write_text("kept")
-    make_memory(folder, 1024, None, shared)
+    create_memory_volume(folder, 1024, None, shared)
     assert (shared / "podium-uid-cache" / "file").read_text() == "kept"
     assert (shared / "podium-uid-cache").stat().st_mode & 0o7777 == 0o1777
-    assert release_memory(tmp_path / "uid", shared) == [shared / "podium-uid-cache"]
+    assert release_memory_volumes(tmp_path / "uid", shared) == [shared / "podium-uid-cache"]
     assert not folder.is_symlink()
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root may mount")
 def test_as_root_the_kernel_limits_the_size(tmp_path: Path) -> None:
     folder = tmp_path / "uid" / "volumes" / "cache"
-    make_memory(folder, 64 * 1024, 3000)
+    create_memory_volume(folder, 64 * 1024, 3000)
     if not folder.is_mount():
         pytest.skip("this machine does not let root mount")
     try:
@@ -52,5 +52,5 @@ def test_as_root_the_kernel_limits_the_size(tmp_path: Path) -> None:
         with pytest.raises(OSError, match="No space left"):
             (folder / "large").write_bytes(bytes(128 * 1024))
     finally:
-        release_memory(tmp_path / "uid")
+        release_memory_volumes(tmp_path / "uid")
     assert not folder.is_mount()

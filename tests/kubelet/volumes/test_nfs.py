@@ -6,7 +6,7 @@ import pytest
 
 from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.volumes.nfs import Export, NfsVolumes, export_of, run_program
+from orchestrator.kubelet.volumes.nfs import NfsExport, NfsVolumes, parse_export, run_program
 
 pytestmark = pytest.mark.real_loop
 
@@ -26,19 +26,19 @@ class Programs:
 @pytest.mark.parametrize(
     ("export", "device", "options"),
     [
-        (export_of({"server": "files", "path": "/a"}), "files:/a", ()),
-        (export_of({"server": "fd00::1", "path": "/a", "readOnly": True}), "[fd00::1]:/a", ("ro",)),
-        (export_of({"server": "files", "path": "/"}, ("nfsvers=4.1", "soft"), read_only=True), "files:/", None),
+        (parse_export({"server": "files", "path": "/a"}), "files:/a", ()),
+        (parse_export({"server": "fd00::1", "path": "/a", "readOnly": True}), "[fd00::1]:/a", ("ro",)),
+        (parse_export({"server": "files", "path": "/"}, ("nfsvers=4.1", "soft"), read_only=True), "files:/", None),
     ],
 )
-def test_an_export_is_named_as_mount_expects(export: Export, device: str, options: tuple[str, ...] | None) -> None:
+def test_an_export_is_named_as_mount_expects(export: NfsExport, device: str, options: tuple[str, ...] | None) -> None:
     assert export.device == device
     assert export.options == (("nfsvers=4.1", "soft", "ro") if options is None else options)
 
 
 async def test_an_export_is_mounted_with_its_options(tmp_path: Path) -> None:
     programs = Programs()
-    await NfsVolumes(KubeletRoot(tmp_path), programs).prepare("u1", "data", Export("files", "/a", ("hard", "ro")))
+    await NfsVolumes(KubeletRoot(tmp_path), programs).prepare("u1", "data", NfsExport("files", "/a", ("hard", "ro")))
     folder = tmp_path / "kubelet/pods/u1/volumes/kubernetes.io~nfs/data"
     assert programs.commands == [("mount", "-t", "nfs", "-o", "hard,ro", "files:/a", str(folder))]
     assert folder.is_dir()
@@ -47,12 +47,12 @@ async def test_an_export_is_mounted_with_its_options(tmp_path: Path) -> None:
 async def test_a_failed_mount_says_what_mount_said(tmp_path: Path) -> None:
     volumes = NfsVolumes(KubeletRoot(tmp_path), Programs((32, "access denied by server")))
     with pytest.raises(RuntimeFailure, match="mount of files:/a failed: access denied by server"):
-        await volumes.prepare("u1", "data", Export("files", "/a"))
+        await volumes.prepare("u1", "data", NfsExport("files", "/a"))
 
 
 async def test_the_folders_of_a_pod_that_ended_are_removed(tmp_path: Path) -> None:
     volumes = NfsVolumes(KubeletRoot(tmp_path), Programs())
-    await volumes.prepare("u1", "data", Export("files", "/a"))
+    await volumes.prepare("u1", "data", NfsExport("files", "/a"))
     await volumes.release("u1")
     assert not (tmp_path / "kubelet/pods/u1").exists()
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.kubelet.volumes.ownership import give, is_owned, own
+from orchestrator.kubelet.volumes.ownership import apply_fs_group, has_fs_group, set_file_owner
 
 GROUP = 4711 if os.geteuid() == 0 else os.getegid()
 
@@ -33,31 +33,31 @@ def found(path: Path) -> tuple[int, str]:
 
 
 def test_a_writable_volume_lets_the_group_write_and_inherit(volume: Path) -> None:
-    own(volume, GROUP, read_only=False)
+    apply_fs_group(volume, GROUP, read_only=False)
     assert found(volume) == (GROUP, "0o2775")
     assert found(volume / "folder") == (GROUP, "0o2770")
     assert found(volume / "folder" / "file") == (GROUP, "0o660")
 
 
 def test_a_read_only_volume_lets_the_group_read(volume: Path) -> None:
-    own(volume, GROUP, read_only=True)
+    apply_fs_group(volume, GROUP, read_only=True)
     assert found(volume / "folder") == (GROUP, "0o2750")
     assert found(volume / "folder" / "file") == (GROUP, "0o440")
 
 
 def test_the_target_of_a_link_stays_as_it_is(volume: Path, tmp_path: Path) -> None:
     before = found(tmp_path / "outside")
-    own(volume, GROUP, read_only=False)
+    apply_fs_group(volume, GROUP, read_only=False)
     assert found(tmp_path / "outside") == before
 
 
 def test_a_volume_is_recognized_by_its_root(volume: Path) -> None:
-    assert not is_owned(volume, GROUP, read_only=False)
-    own(volume, GROUP, read_only=False)
-    assert is_owned(volume, GROUP, read_only=False)
-    assert not is_owned(volume, GROUP + 1, read_only=False)
+    assert not has_fs_group(volume, GROUP, read_only=False)
+    apply_fs_group(volume, GROUP, read_only=False)
+    assert has_fs_group(volume, GROUP, read_only=False)
+    assert not has_fs_group(volume, GROUP + 1, read_only=False)
     volume.chmod(0o755)
-    assert not is_owned(volume, GROUP, read_only=False)
+    assert not has_fs_group(volume, GROUP, read_only=False)
 
 
 def test_without_permission_others_get_what_the_group_should_have(
@@ -67,10 +67,10 @@ def test_without_permission_others_get_what_the_group_should_have(
         raise PermissionError
 
     monkeypatch.setattr(os, "chown", refused)
-    own(volume, GROUP, read_only=False)
+    apply_fs_group(volume, GROUP, read_only=False)
     assert found(volume / "folder")[1] == "0o2777"
     assert found(volume / "folder" / "file")[1] == "0o666"
     (volume / "token").write_text("")
     (volume / "token").chmod(0o600)
-    give(volume / "token", 1001)
+    set_file_owner(volume / "token", 1001)
     assert found(volume / "token")[1] == "0o606"

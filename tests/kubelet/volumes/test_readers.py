@@ -6,20 +6,20 @@ from typing import Any
 
 import pytest
 
-from orchestrator.kubelet.volumes.readers import Readers, readers_of
+from orchestrator.kubelet.volumes.readers import VolumeAccess, read_volume_access
 
 
 @pytest.mark.parametrize(
     ("pod", "containers", "expected"),
     [
-        ({}, [{}], Readers()),
-        ({"runAsUser": 1, "fsGroup": 2}, [{}, {}], Readers(group=2, user=1)),
-        ({"runAsUser": 1}, [{}, {"runAsUser": 3}], Readers()),
-        ({}, [{"runAsUser": 3}, {}], Readers()),
-        ({}, [{"runAsUser": 3}, {"runAsUser": 3}], Readers(user=3)),
-        ({"fsGroupChangePolicy": "OnRootMismatch"}, [{}], Readers(on_mismatch=True)),
+        ({}, [{}], VolumeAccess()),
+        ({"runAsUser": 1, "fsGroup": 2}, [{}, {}], VolumeAccess(group=2, user=1)),
+        ({"runAsUser": 1}, [{}, {"runAsUser": 3}], VolumeAccess()),
+        ({}, [{"runAsUser": 3}, {}], VolumeAccess()),
+        ({}, [{"runAsUser": 3}, {"runAsUser": 3}], VolumeAccess(user=3)),
+        ({"fsGroupChangePolicy": "OnRootMismatch"}, [{}], VolumeAccess(on_mismatch=True)),
     ],
 )
-def test_readers(pod: dict[str, Any], containers: list[dict[str, Any]], expected: Readers) -> None:
+def test_readers(pod: dict[str, Any], containers: list[dict[str, Any]], expected: VolumeAccess) -> None:
     spec = {"securityContext": pod, "containers": [{"securityContext": one} for one in containers]}
-    assert readers_of(spec) == expected
+    assert read_volume_access(spec) == expected

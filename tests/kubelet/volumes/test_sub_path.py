@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.volumes.sub_path import sub_path
+from orchestrator.kubelet.volumes.sub_path import resolve_sub_path
 
 
 def test_missing_directories_get_the_mode_of_the_volume(tmp_path: Path) -> None:
     tmp_path.chmod(0o777)
-    made = sub_path(tmp_path, "data/main")
+    made = resolve_sub_path(tmp_path, "data/main")
     assert made == tmp_path / "data" / "main"
     assert [oct(one.stat().st_mode & 0o777) for one in (made, made.parent)] == ["0o777", "0o777"]
 
@@ -21,7 +21,7 @@ def test_an_existing_file_is_found_through_links_of_the_volume(tmp_path: Path) -
     (tmp_path / "..data").mkdir()
     (tmp_path / "..data" / "key").write_text("")
     (tmp_path / "key").symlink_to("..data/key")
-    assert sub_path(tmp_path, "key") == tmp_path / "..data" / "key"
+    assert resolve_sub_path(tmp_path, "key") == tmp_path / "..data" / "key"
 
 
 @pytest.mark.parametrize("below", ["../other", "/etc", "a/../../other", "out", "out/new", "dangling"])
@@ -32,6 +32,6 @@ def test_a_path_out_of_the_volume_is_refused(tmp_path: Path, below: str) -> None
     (volume / "out").symlink_to(tmp_path / "other")
     (volume / "dangling").symlink_to(tmp_path / "missing")
     with pytest.raises(RuntimeFailure, match="subPath"):
-        sub_path(volume, below)
+        resolve_sub_path(volume, below)
     assert list((tmp_path / "other").iterdir()) == []
     assert not (tmp_path / "missing").exists()

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.volumes.trust import trust_anchors
+from orchestrator.kubelet.volumes.trust import collect_trust_anchors
 
 Object = dict[str, Any]
 
@@ -39,7 +39,7 @@ BUNDLES = [
     ],
 )
 def test_the_certificates_of_the_chosen_bundles_appear_once(source: Object, anchors: str) -> None:
-    assert trust_anchors(source, BUNDLES).decode() == anchors
+    assert collect_trust_anchors(source, BUNDLES).decode() == anchors
 
 
 @pytest.mark.parametrize(
@@ -47,9 +47,11 @@ def test_the_certificates_of_the_chosen_bundles_appear_once(source: Object, anch
 )
 def test_a_pod_waits_for_a_bundle_that_it_needs(source: Object, why: str) -> None:
     with pytest.raises(RuntimeFailure, match=why):
-        trust_anchors(source, BUNDLES)
+        collect_trust_anchors(source, BUNDLES)
 
 
 def test_long_certificates_have_lines_of_64_characters() -> None:
-    [found] = {len(line) for line in trust_anchors({"name": "l"}, [bundle("l", "", pem("x" * 96))]).splitlines()[1:-1]}
+    [found] = {
+        len(line) for line in collect_trust_anchors({"name": "l"}, [bundle("l", "", pem("x" * 96))]).splitlines()[1:-1]
+    }
     assert found == 64

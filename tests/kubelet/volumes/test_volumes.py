@@ -12,17 +12,17 @@ import pytest
 from actors import LoopClock
 from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, SECRETS
 from orchestrator.client.protocol import Identity
-from orchestrator.kubelet.downward import Place
+from orchestrator.kubelet.downward import PodPlacement
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.volumes.sources import Sources
-from orchestrator.kubelet.volumes.volumes import Volumes
+from orchestrator.kubelet.volumes.sources import VolumeSources
+from orchestrator.kubelet.volumes.volumes import PodVolumes
 from tests.harness import FakeApiHarness
 from tests.kubelet.pods import container, manifest, view
 
 pytestmark = pytest.mark.real_loop
 
 GROUP = 4711 if os.geteuid() == 0 else os.getegid()
-PLACE = Place("node-1", "127.0.0.1", "", 1000, 1, 1)
+PLACE = PodPlacement("node-1", "127.0.0.1", "", 1000, 1, 1)
 PROVISIONED = {"metadata": {"name": "v", "annotations": {"pv.kubernetes.io/provisioned-by": "podium.io/local"}}}
 CLAIM = {"name": "data", "persistentVolumeClaim": {"claimName": "c"}}
 
@@ -32,7 +32,7 @@ class VolumeHarness(FakeApiHarness):
 
     IDENTITY = Identity("system:node:node-1")
     folder: Path
-    volumes: Volumes
+    volumes: PodVolumes
 
     async def prepare(self, *volumes: dict[str, Any], uid: str = "u1", **security: Any) -> None:
         self.pod = view(manifest(container(), uid=uid))
@@ -40,7 +40,7 @@ class VolumeHarness(FakeApiHarness):
         await self.volumes.prepare(self.pod, self.spec, PLACE)
 
     async def mode(self, name: str, file: str = "") -> tuple[str, int]:
-        status = (await self.volumes.find(self.pod, self.spec, name) / file).stat()
+        status = (await self.volumes.find_path(self.pod, self.spec, name) / file).stat()
         return oct(status.st_mode & 0o7777), status.st_gid
 
     async def claim(self, **source: Any) -> None:
@@ -57,7 +57,7 @@ class VolumeHarness(FakeApiHarness):
 async def node(tmp_path: Path) -> AsyncIterator[VolumeHarness]:
     async with VolumeHarness.start() as harness:
         harness.folder = tmp_path
-        harness.volumes = Volumes(tmp_path / "volumes", Sources(harness.client, LoopClock()))
+        harness.volumes = PodVolumes(tmp_path / "volumes", VolumeSources(harness.client, LoopClock()))
         yield harness
 
 
@@ -94,7 +94,7 @@ async def test_a_provisioned_directory_is_for_everybody_and_gets_the_group(node:
     await node.claim(**PROVISIONED, spec={"hostPath": {"path": str(tmp_path / "claim")}})
     await node.prepare(CLAIM)
     assert (await node.mode("data"))[0] == "0o777"
-    await node.volumes.forget("u1")
+    await node.volumes.remove_pod_volumes("u1")
     await node.prepare(CLAIM, uid="u2", fsGroup=GROUP)
     assert await node.mode("data") == ("0o2777", GROUP)
 
@@ -103,13 +103,13 @@ async def test_files_keep_their_modes_if_the_root_has_the_group_already(node: Vo
     await node.claim(**PROVISIONED, spec={"hostPath": {"path": str(tmp_path / "claim")}})
     await node.prepare(CLAIM, fsGroup=GROUP)
     (tmp_path / "claim" / "private").touch(0o600)
-    await node.volumes.forget("u1")
+    await node.volumes.remove_pod_volumes("u1")
     await node.prepare(CLAIM, uid="u2", fsGroup=GROUP, fsGroupChangePolicy="OnRootMismatch")
     assert (await node.mode("data", "private"))[0] == "0o600"
     await node.prepare(CLAIM, uid="u3", fsGroup=GROUP)
     assert (await node.mode("data", "private"))[0] == "0o600", "another pod uses the volume"
-    await node.volumes.forget("u2")
-    await node.volumes.forget("u3")
+    await node.volumes.remove_pod_volumes("u2")
+    await node.volumes.remove_pod_volumes("u3")
     await node.prepare(CLAIM, uid="u4", fsGroup=GROUP)
     assert (await node.mode("data", "private"))[0] == "0o660"
 

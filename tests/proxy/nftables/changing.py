@@ -17,9 +17,9 @@ from pathlib import Path
 from typing import Any
 
 from orchestrator.proxy.errors import RulesError
-from orchestrator.proxy.nftables.kernel import Table, load
-from orchestrator.proxy.portals import Place, Portal, portals
-from orchestrator.proxy.translation import translation
+from orchestrator.proxy.nftables.kernel import NftablesTable, load_commands
+from orchestrator.proxy.portals import ProxyLocation, ServicePort, build_service_ports
+from orchestrator.proxy.translation import build_dnat_ruleset
 
 SERVICES = 40
 SEED = 18
@@ -45,7 +45,7 @@ def drawn(choose: random.Random, number: int) -> tuple[dict[str, Any], list[dict
     return {"metadata": metadata, "spec": spec, "status": status}, [slice_]
 
 
-def listing(table: Table) -> list[str]:
+def listing(table: NftablesTable) -> list[str]:
     """The table, with each rule's place in its chain. The order of chains, sets and elements does not matter."""
     command = ["nft", "--json", "list", "table", *table.name.split()]
     text = subprocess.run(command, check=True, capture_output=True, text=True).stdout
@@ -67,17 +67,19 @@ def _flat(text: str) -> Iterator[str]:
 
 
 async def change(times: int, folder: Path) -> None:
-    choose, held = random.Random(SEED), dict[int, list[Portal]]()
-    table, fresh = Table("changed", folder), Table("fresh", folder)
+    choose, held = random.Random(SEED), dict[int, list[ServicePort]]()
+    table, fresh = NftablesTable("changed", folder), NftablesTable("fresh", folder)
     for _ in range(times):
         number = choose.randrange(SERVICES)
-        held[number] = [one for one in portals(*drawn(choose, number), Place()).values() if one.endpoints]
-        await table.put(translation(portal for each in held.values() for portal in each))
-    await fresh.put(translation(portal for each in held.values() for portal in each))
+        held[number] = [
+            one for one in build_service_ports(*drawn(choose, number), ProxyLocation()).values() if one.endpoints
+        ]
+        await table.set_rules(build_dnat_ruleset(portal for each in held.values() for portal in each))
+    await fresh.set_rules(build_dnat_ruleset(portal for each in held.values() for portal in each))
     assert listing(table) == listing(fresh)
     assert len(listing(table)) > SERVICES
     try:
-        await load("add rule inet missing chain drop")
+        await load_commands("add rule inet missing chain drop")
     except RulesError:
         print(f"equal after {times} changes")
 

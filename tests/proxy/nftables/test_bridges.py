@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.proxy.nftables.bridges import interface_to, routes_of
+from orchestrator.proxy.nftables.bridges import find_interface, parse_routes
 
 IPV4 = """\
 Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT
@@ -31,4 +31,4 @@ fd000000000000000000000000000001 80 00000000000000000000000000000000 00 0 000001
     ],
 )
 def test_the_most_specific_route_leads_to_the_pod(address: str, interface: str) -> None:
-    assert interface_to(address, routes_of(IPV4.splitlines(), IPV6.splitlines())) == interface
+    assert find_interface(address, parse_routes(IPV4.splitlines(), IPV6.splitlines())) == interface

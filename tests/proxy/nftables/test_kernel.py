@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.proxy.errors import RulesError
-from orchestrator.proxy.nftables.kernel import Table
+from orchestrator.proxy.nftables.kernel import NftablesTable
 from orchestrator.proxy.nftables.ruleset import Ruleset
 
 ONE, TWO = Ruleset(chains={"a": ("drop",)}), Ruleset(chains={"a": ("accept",)})
@@ -30,42 +30,42 @@ class Loads:
 
 async def test_a_cluster_without_rules_never_calls_the_program(tmp_path: Path) -> None:
     loads = Loads()
-    await Table("t", tmp_path, loads).put(Ruleset())
+    await NftablesTable("t", tmp_path, loads).set_rules(Ruleset())
     assert loads.commands == []
     assert os.listdir(tmp_path) == []
 
 
 async def test_a_table_is_replaced_once_and_then_changed(tmp_path: Path) -> None:
     loads = Loads()
-    table = Table("t", tmp_path, loads)
+    table = NftablesTable("t", tmp_path, loads)
     for rules in (ONE, ONE, TWO):
-        await table.put(rules)
+        await table.set_rules(rules)
     assert [text.startswith("add table inet t\ndelete table inet t\n") for text in loads.commands] == [True, False]
 
 
 async def test_a_table_that_somebody_else_changed_is_replaced(tmp_path: Path) -> None:
     loads = Loads()
-    table = Table("t", tmp_path, loads)
-    await table.put(ONE)
+    table = NftablesTable("t", tmp_path, loads)
+    await table.set_rules(ONE)
     loads.refuse = 1
-    await table.put(TWO)
+    await table.set_rules(TWO)
     assert "delete table" in loads.commands[-1]
 
 
 async def test_refused_rules_are_tried_again(tmp_path: Path) -> None:
     loads = Loads()
-    table = Table("t", tmp_path, loads)
+    table = NftablesTable("t", tmp_path, loads)
     loads.refuse = 1
     with pytest.raises(RulesError, match="refused"):
-        await table.put(ONE)
-    await table.put(ONE)
+        await table.set_rules(ONE)
+    await table.set_rules(ONE)
     assert len(loads.commands) == 2
 
 
 async def test_the_table_of_a_killed_daemon_is_removed_when_nothing_needs_it(tmp_path: Path) -> None:
-    await Table("t", tmp_path, Loads()).put(ONE)
+    await NftablesTable("t", tmp_path, Loads()).set_rules(ONE)
     loads = Loads()
-    later = Table("t", tmp_path, loads)
-    await later.put(Ruleset())
-    await later.put(Ruleset())
+    later = NftablesTable("t", tmp_path, loads)
+    await later.set_rules(Ruleset())
+    await later.set_rules(Ruleset())
     assert loads.commands == ["add table inet t\ndelete table inet t\n"]

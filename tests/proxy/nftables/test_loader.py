@@ -6,21 +6,23 @@ import os
 import threading
 
 from orchestrator.proxy.nftables import worker
-from orchestrator.proxy.nftables.loader import Loader
+from orchestrator.proxy.nftables.loader import NftWorkerClient
 
 
 def test_messages_of_any_size_arrive_whole() -> None:
     reading, writing = os.pipe()
     text = b"add element inet t s { 10.0.0.1 }\n" * 10_000
-    sender = threading.Thread(target=lambda: (worker.send(writing, text), worker.send(writing, b""), os.close(writing)))
+    sender = threading.Thread(
+        target=lambda: (worker.send_message(writing, text), worker.send_message(writing, b""), os.close(writing))
+    )
     sender.start()
-    assert [worker.receive(reading) for _ in range(3)] == [text, b"", None]
+    assert [worker.receive_message(reading) for _ in range(3)] == [text, b"", None]
     sender.join()
     os.close(reading)
 
 
 def test_an_ended_process_is_not_asked_again() -> None:
-    loader = Loader()
+    loader = NftWorkerClient()
     loader.execute("list tables")
     process = loader._process
     assert process is not None

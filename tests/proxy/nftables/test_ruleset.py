@@ -4,10 +4,16 @@ from __future__ import annotations
 
 import random
 
-from orchestrator.proxy.nftables.ruleset import Hook, Lookup, Ruleset, changes, replacement
+from orchestrator.proxy.nftables.ruleset import (
+    ChainHook,
+    NftLookup,
+    Ruleset,
+    build_diff_commands,
+    build_replace_commands,
+)
 from tests.proxy.nftables.loading import Kernel
 
-BASE = {"base": Hook("filter", "forward", -1)}
+BASE = {"base": ChainHook("filter", "forward", -1)}
 TABLE = "inet t"
 
 
@@ -16,9 +22,9 @@ def drawn(choose: random.Random) -> Ruleset:
     sets = [f"s{at}" for at in range(3) if choose.random() < 0.7]
     chains = [f"c{at}" for at in range(5) if choose.random() < 0.7]
     addresses = [f"10.0.0.{at}" for at in range(6)]
-    lookups = {name: Lookup("ipv4_addr", dict.fromkeys(choose.sample(addresses, 3), "")) for name in sets}
+    lookups = {name: NftLookup("ipv4_addr", dict.fromkeys(choose.sample(addresses, 3), "")) for name in sets}
     targets = {one: f"jump {choose.choice(chains)}" for one in addresses if chains and choose.random() < 0.5}
-    lookups["targets"] = Lookup("ipv4_addr : verdict", targets)
+    lookups["targets"] = NftLookup("ipv4_addr : verdict", targets)
     rules = [f"ip saddr @{name} accept" for name in sets] + ["drop"]
     made = {name: tuple(choose.sample(rules, choose.randint(0, len(rules)))) for name in chains}
     return Ruleset(BASE, {"base": ("ip daddr vmap @targets",), **made}, lookups)
@@ -28,20 +34,20 @@ def test_a_thousand_changes_equal_a_table_built_from_scratch() -> None:
     choose, kernel, held = random.Random(7), Kernel(), Ruleset()
     for _ in range(1000):
         wanted = drawn(choose)
-        kernel.load(changes(TABLE, held, wanted))
+        kernel.load(build_diff_commands(TABLE, held, wanted))
         fresh = Kernel()
-        fresh.load(replacement(TABLE, wanted))
+        fresh.load(build_replace_commands(TABLE, wanted))
         assert (kernel.chains, kernel.lookups) == (fresh.chains, fresh.lookups)
         held = wanted
 
 
 def test_equal_rules_need_no_command() -> None:
     one = drawn(random.Random(1))
-    assert changes(TABLE, one, one) == ""
+    assert build_diff_commands(TABLE, one, one) == ""
 
 
 def test_a_base_chain_gets_its_hook() -> None:
-    text = replacement(TABLE, Ruleset(BASE, {"base": ("drop",)}))
+    text = build_replace_commands(TABLE, Ruleset(BASE, {"base": ("drop",)}))
     assert text.splitlines() == [
         "add table inet t",
         "delete table inet t",

@@ -8,11 +8,11 @@ from typing import Any
 
 from actors import child
 from orchestrator.client.informers import Informers
-from orchestrator.client.isolation import Isolate
+from orchestrator.client.isolation import IsolatePod
 from orchestrator.client.kinds import EVENTS, NAMESPACES, NETWORKPOLICIES, PODS
 from orchestrator.proxy.errors import RulesError
 from orchestrator.proxy.nftables.ruleset import Ruleset
-from orchestrator.proxy.policy.enforcer import Enforcer
+from orchestrator.proxy.policy.enforcer import NetworkPolicyEnforcer
 from tests.harness import FakeApiHarness
 
 
@@ -21,7 +21,7 @@ class Recorded:
         self.every: list[Ruleset] = []
         self.problem = ""
 
-    async def put(self, rules: Ruleset | None, pods: Iterable[str]) -> None:
+    async def install_rules(self, rules: Ruleset | None, pods: Iterable[str]) -> None:
         self.every.append(rules or Ruleset())
         if self.problem:
             raise RulesError(self.problem)
@@ -49,7 +49,9 @@ async def start_enforcer() -> AsyncIterator[EnforcerHarness]:
     async with EnforcerHarness.start() as harness:
         recorder = await harness.start_recorder("kube-proxy")
         harness.informers, harness.filter = harness.create_informers(), Recorded()
-        await harness.system.spawn(child(Enforcer, harness.informers, recorder, harness.filter), name="enforcer")
+        await harness.system.spawn(
+            child(NetworkPolicyEnforcer, harness.informers, recorder, harness.filter), name="enforcer"
+        )
         yield harness
 
 
@@ -99,7 +101,7 @@ async def test_a_pod_is_isolated_before_its_status_has_the_address() -> None:
         await on.policy()
         await on.settle()
         enforcer = on.system.ref("enforcer")
-        await enforcer.ask(Isolate("default", "web", {}, ("10.0.0.1",)), 1.0)
+        await enforcer.ask(IsolatePod("default", "web", {}, ("10.0.0.1",)), 1.0)
         assert on.filter.isolated == {"10.0.0.1"}
         await on.pod("other", "10.0.0.2")
         await on.settle()
@@ -113,6 +115,6 @@ async def test_a_pod_is_isolated_before_its_status_has_the_address() -> None:
 
 async def test_without_policies_a_pod_starts_at_once() -> None:
     async with start_enforcer() as on:
-        await on.system.ref("enforcer").ask(Isolate("default", "web", {}, ("10.0.0.1",)), 1.0)
+        await on.system.ref("enforcer").ask(IsolatePod("default", "web", {}, ("10.0.0.1",)), 1.0)
         assert on.filter.every == []
         assert on.informers.kinds() == [NETWORKPOLICIES]

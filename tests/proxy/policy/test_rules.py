@@ -10,8 +10,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from orchestrator.proxy.nftables.ruleset import Ruleset
-from orchestrator.proxy.policy.pod import NamedPort, Pod, labels_of
-from orchestrator.proxy.policy.rules import Policy, compile_rules
+from orchestrator.proxy.policy.pod import NamedPort, PolicyPod, sort_labels
+from orchestrator.proxy.policy.rules import NetworkPolicy, compile_rules
 from tests.proxy.nftables.evaluation import Packet, accepts
 from tests.proxy.policy.reference import Object, allowed
 
@@ -93,11 +93,11 @@ pods = st.lists(
 
 def compiled(policies: list[Object], pods: list[Object]) -> Ruleset:
     return compile_rules(
-        [Policy(one["namespace"], f"p{at}", one["spec"]) for at, one in enumerate(policies)],
+        [NetworkPolicy(one["namespace"], f"p{at}", one["spec"]) for at, one in enumerate(policies)],
         [
-            Pod(
+            PolicyPod(
                 pod["namespace"],
-                labels_of(pod["labels"]),
+                sort_labels(pod["labels"]),
                 (pod["ip"],),
                 tuple(NamedPort(one["name"], one["protocol"], one["containerPort"]) for one in pod.get("ports", [])),
             )

@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.devices.allocation import results
+from orchestrator.api.devices.allocation import allocation_results
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.scheduler.devices.extended import extended_requests
-from orchestrator.scheduler.devices.state import FAILED, INVALID_POOLS, NO_DEVICES, TIMED_OUT, Devices
-from orchestrator.scheduler.node_facts import NodeFacts
+from orchestrator.scheduler.devices.extended import build_extended_requests
+from orchestrator.scheduler.devices.state import FAILED, INVALID_POOLS, NO_DEVICES, TIMED_OUT, DeviceState
+from orchestrator.scheduler.node_facts import NodeInfo
 from orchestrator.scheduler.shape import DeviceClaims, shape_of
 from tests.scheduler.devices.objects import DRIVER, claim, device, device_class, exactly, gpus, option, rule
 from tests.scheduler.devices.objects import resource_slice as on
@@ -26,7 +26,7 @@ class Bench:
     """The node ``n`` in the rack ``a``. Allocations stay assumed."""
 
     def __init__(self, *slices: Object, **of_class: Any) -> None:
-        self.devices = Devices()
+        self.devices = DeviceState()
         self.ids = random.Random(1)
         self.allocation: Object = {}
         self.devices.inventory.set_class("gpu", device_class(**of_class))
@@ -39,13 +39,13 @@ class Bench:
         self.devices.set_claim(f"ns/{name}", claim(name, *requests, **fields) | {"metadata": {"uid": name}})
         own = DeviceClaims("pod", "uid", (name,), frozenset(), True)
         shape = replace(shape_of({}, "ns", {}, None), device_claims=own)
-        node = NodeFacts("n", {"rack": "a"}, (), False, {}, {})
+        node = NodeInfo("n", {"rack": "a"}, (), False, {}, {})
         if reason := self.devices.refusal(shape) or next(self.devices.verdicts(shape, [node])).reason:
             return reason.removeprefix(FAILED)
         plan = self.devices.plan(shape, name, node, self.ids)
         self.devices.assume(plan)
         self.allocation = plan.uses[0].allocation
-        return [each["device"] for each in results(self.allocation)]
+        return [each["device"] for each in allocation_results(self.allocation)]
 
 
 def rack(name: str) -> Object:
@@ -135,7 +135,7 @@ def test_the_first_available_alternative_is_taken_with_its_configuration() -> No
     bench = Bench(on("n", gpus(2)), config=[{"opaque": config("class")["opaque"]}])
     either = {"name": "r", "firstAvailable": [option("two", count=2), option("one")]}
     assert bench.ask(either, exactly(), config=[config("two", "r/two"), config("one", "r/one")]) == ["gpu-0", "gpu-1"]
-    assert [each["request"] for each in results(bench.allocation)] == ["r/one", "gpu"]
+    assert [each["request"] for each in allocation_results(bench.allocation)] == ["r/one", "gpu"]
     assert bench.allocation["devices"]["config"] == [
         {"source": "FromClass", "opaque": config("class")["opaque"]},
         {"source": "FromClaim", **config("one", "r/one")},
@@ -186,7 +186,7 @@ def test_shares_of_a_device_are_rounded_up_and_fit_its_capacity() -> None:
         return exactly(capacity={"requests": {"rate": rate}})
 
     assert [bench.ask(share("8G")), bench.ask(share("4G"))] == [NO_DEVICES, ["nic"]]
-    assert results(bench.allocation)[0]["consumedCapacity"] == {"rate": "5G"}
+    assert allocation_results(bench.allocation)[0]["consumedCapacity"] == {"rate": "5G"}
     assert [bench.ask(), bench.ask(share("4G")), bench.ask(share("3G"))] == [["nic"], NO_DEVICES, ["nic"]]
 
 
@@ -222,7 +222,7 @@ def test_init_containers_borrow_the_extended_resources_of_later_containers() -> 
         return {"resources": {"requests": {"cpu": "1", "example.com/gpu": str(count)}}}
 
     spec = {"initContainers": [asking(1), asking(3)], "containers": [asking(2)]}
-    requests, served = extended_requests(spec, {"example.com/gpu": "gpu"})
+    requests, served = build_extended_requests(spec, {"example.com/gpu": "gpu"})
     extra, main = "container-1-request-1", "container-2-request-1"
     assert [(each["name"], each["exactly"]["count"]) for each in requests] == [(extra, 1), (main, 2)]
     assert [(each.container, each.request) for each in served] == [(2, main), (0, main), (1, main), (1, extra)]

@@ -9,9 +9,9 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from orchestrator.store.archive.files import Files, NotKept, TooSmall
-from orchestrator.store.archive.keeping import Keeping
-from orchestrator.store.protocol import Committed, Range, Value
+from orchestrator.store.archive.files import ArchiveFiles, ArchiveTooSmall, NotRecorded
+from orchestrator.store.archive.keeping import ArchiveRetention
+from orchestrator.store.protocol import CommittedChange, Range, Value
 
 SECONDS = int(os.environ.get("PODIUM_SECONDS", "50"))
 """``make test-full ARGS=prove-history`` tests an hour, in the same room."""
@@ -33,7 +33,7 @@ class Pods:
         self.revision = 0
         self.live: dict[str, Value] = {}
 
-    def change(self, at: int) -> Committed:
+    def change(self, at: int) -> CommittedChange:
         self.revision += 1
         key = f"core/pods/default/web-{self.draw.randrange(PODS):05}"
         before = self.live.get(key)
@@ -41,19 +41,19 @@ class Pods:
         created = before.create_revision if before else self.revision
         value = Value(key, (key.encode() * 20, status, b"the same spec " * 80), self.revision, created, 1)
         self.live[key] = value
-        return Committed(self.revision, at, False, b"kubelet", value)
+        return CommittedChange(self.revision, at, False, b"kubelet", value)
 
 
-def begin(files: Files, pods: Pods, at: int) -> None:
-    files.begin(pods.revision, at)
+def begin(files: ArchiveFiles, pods: Pods, at: int) -> None:
+    files.begin_segment(pods.revision, at)
     if pods.live:
         files.add_state([pods.live[key] for key in sorted(pods.live)])
-    files.complete()
+    files.complete_segment()
 
 
 def test_the_history_never_takes_more_room_than_it_may(tmp_path: Path) -> None:
-    pods, keeping = Pods(STATUS_BYTES), Keeping(86_400, ROOM)
-    files = Files(tmp_path, keeping)
+    pods, keeping = Pods(STATUS_BYTES), ArchiveRetention(86_400, ROOM)
+    files = ArchiveFiles(tmp_path, keeping)
     files.open()
     begin(files, pods, 0)
     largest = 0
@@ -61,32 +61,32 @@ def test_the_history_never_takes_more_room_than_it_may(tmp_path: Path) -> None:
         at = second * 1000
         files.append(encode([pods.change(at) for _ in range(RATE)]), pods.revision, at)
         largest = max(largest, files.size)
-        if files.full(at):
+        if files.needs_new_segment(at):
             begin(files, pods, at)
-    assert files.range(Range("", revision=pods.revision)).values == [pods.live[key] for key in sorted(pods.live)]
+    assert files.read_range(Range("", revision=pods.revision)).values == [pods.live[key] for key in sorted(pods.live)]
     files.close()
     assert ROOM / 2 < largest <= ROOM, largest
 
 
 def test_what_is_older_than_a_day_goes_and_the_rest_can_be_read(tmp_path: Path) -> None:
     pods, hour = Pods(20), 3_600_000
-    files = Files(tmp_path, Keeping())
+    files = ArchiveFiles(tmp_path, ArchiveRetention())
     files.open()
     begin(files, pods, 0)
     for each in range(50):
         files.append(encode([pods.change(each * hour)]), pods.revision, each * hour)
-        if files.full(each * hour):
+        if files.needs_new_segment(each * hour):
             begin(files, pods, each * hour)
-    assert files.moment(at=25 * hour).revision == 26
-    with pytest.raises(NotKept, match="which begins at revision"):
-        files.moment(at=22 * hour)
+    assert files.find_history_point(timestamp=25 * hour).revision == 26
+    with pytest.raises(NotRecorded, match="which begins at revision"):
+        files.find_history_point(timestamp=22 * hour)
     files.close()
 
 
 def test_a_state_without_room_is_refused(tmp_path: Path) -> None:
-    files = Files(tmp_path, Keeping(86_400, 1 << 20))
+    files = ArchiveFiles(tmp_path, ArchiveRetention(86_400, 1 << 20))
     files.open()
-    files.begin(1, 0)
-    with pytest.raises(TooSmall, match="expected room for 4 copies of the state, found 1 MiB"):
+    files.begin_segment(1, 0)
+    with pytest.raises(ArchiveTooSmall, match="expected room for 4 copies of the state, found 1 MiB"):
         files.add_state([Value("a/x", (random.Random(1).randbytes(300_000),), 1, 1, 1)])
     assert not list(tmp_path.iterdir())

@@ -14,15 +14,15 @@ import pytest
 
 from actors import Mailbox, Ref, Refused, System, child
 from orchestrator.raft.config import decode_config
-from orchestrator.raft.entry import Entry, HardState
+from orchestrator.raft.entry import HardState, LogEntry
 from orchestrator.store.archive import files
-from orchestrator.store.archive.keeping import Keeping
-from orchestrator.store.archive.protocol import NOT_KEPT, FindMoment
-from orchestrator.store.archive.recorder import Recorder
+from orchestrator.store.archive.keeping import ArchiveRetention
+from orchestrator.store.archive.protocol import NOT_KEPT, FindHistoryPoint
+from orchestrator.store.archive.recorder import HistoryRecorder
 from orchestrator.store.commands import Command, decode_command
-from orchestrator.store.machine import Machine
+from orchestrator.store.machine import StateMachine
 from orchestrator.store.memory_log import MemoryLog
-from orchestrator.store.protocol import Batch, Change, Compact, Get, Range, Txn, Value, Versions
+from orchestrator.store.protocol import Batch, Change, Compact, Get, GetKeyChanges, Range, Txn, Value
 from orchestrator.store.store import Store
 
 pytestmark = pytest.mark.real_loop
@@ -38,9 +38,9 @@ async def recorded(log: MemoryLog, folder: Path) -> AsyncIterator[tuple[Ref[Any]
     """A store and its recorder."""
     async with System() as system:
         store = await system.spawn(child(Store, log, name="store", mailbox=Mailbox(8192), later=8192))
-        recorder = await system.spawn(child(Recorder, store, folder, Keeping(), name="recorder"))
+        recorder = await system.spawn(child(HistoryRecorder, store, folder, ArchiveRetention(), name="recorder"))
         with suppress(Refused):
-            await recorder.ask(FindMoment(at=LATE))  # it has begun
+            await recorder.ask(FindHistoryPoint(at=LATE))  # it has begun
         yield store, recorder
 
 
@@ -65,7 +65,7 @@ class WholeLog(MemoryLog):
         super().__init__()
         self.commands: list[Command] = []
 
-    async def append(self, state: HardState, entries: list[Entry]) -> None:
+    async def append(self, state: HardState, entries: list[LogEntry]) -> None:
         payloads = [entry.payload for entry in entries if entry.payload and decode_config(entry.payload) is None]
         self.commands += map(decode_command, payloads)
         await super().append(state, entries)
@@ -73,7 +73,7 @@ class WholeLog(MemoryLog):
 
 def recount(log: WholeLog, revisions: list[int]) -> Iterator[tuple[int, list[Value]]]:
     """The whole state at each revision, from the commands in the log."""
-    machine, wanted = Machine(), sorted(revisions)
+    machine, wanted = StateMachine(), sorted(revisions)
     state: dict[str, Value] = {}
     for record in (record for command in log.commands for record in machine.apply(command).records):
         while wanted and wanted[0] < record.revision:
@@ -96,14 +96,14 @@ async def live_through(store: Ref[Any], draw: random.Random, live: set[str], bat
 
 async def test_every_revision_is_as_the_log_says(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """With compactions, restarts and many small segments."""
-    monkeypatch.setattr(files, "PAGE", 7)
-    monkeypatch.setattr(files.Files, "full", lambda self, now: self._segments[-1].size > 60_000)
+    monkeypatch.setattr(files, "LOOKUP_BATCH_KEYS", 7)
+    monkeypatch.setattr(files.ArchiveFiles, "needs_new_segment", lambda self, now: self._segments[-1].size > 60_000)
     draw, live, log = random.Random(SEED), set(), WholeLog()
     for _ in range(3):
         async with recorded(log, tmp_path) as (store, recorder):
             for _ in range(3):
                 revision = await live_through(store, draw, live, batches=12)
-                await recorder.ask(FindMoment(revision))
+                await recorder.ask(FindHistoryPoint(revision))
                 await store.ask(Compact(revision - draw.randint(0, 20)))
             await live_through(store, draw, live, batches=5)  # the recorder has not seen these when it stops
     assert len(stored(tmp_path)) > 3
@@ -126,31 +126,31 @@ async def put(store: Ref[Any], key: str, text: str) -> int:
 async def test_a_key_has_all_its_versions_beyond_the_segments_and_the_store(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(files.Files, "full", lambda self, now: True)
+    monkeypatch.setattr(files.ArchiveFiles, "needs_new_segment", lambda self, now: True)
     async with recorded(MemoryLog(), tmp_path) as (store, recorder):
         written = []
         for number in range(6):
             written.append((await put(store, "a/x", f"x{number}"), f"x{number}".encode()))
-            await recorder.ask(FindMoment(await put(store, "a/y", f"y{number}")))
+            await recorder.ask(FindHistoryPoint(await put(store, "a/y", f"y{number}")))
         gone = (await store.ask(Batch([Change("a/x", None, cause=b"end")]))).revision
-        await recorder.ask(FindMoment(gone))
+        await recorder.ask(FindHistoryPoint(gone))
         await store.ask(Compact(gone))
-        found = await recorder.ask(Versions("a/x"))
+        found = await recorder.ask(GetKeyChanges("a/x"))
         assert [(each.revision, each.cause) for each in found] == [(gone, b"end"), *reversed(written)]
         assert found[0].deleted
-        assert await recorder.ask(Versions("a/x", before=found[2].revision, limit=2)) == found[3:5]
-        assert await recorder.ask(Versions("a/z")) == []
+        assert await recorder.ask(GetKeyChanges("a/x", before=found[2].revision, limit=2)) == found[3:5]
+        assert await recorder.ask(GetKeyChanges("a/z")) == []
 
 
 async def test_a_time_means_the_last_change_before_it(tmp_path: Path) -> None:
     async with recorded(MemoryLog(), tmp_path) as (store, recorder):
         revisions = [await put(store, "a/x", str(number)) for number in range(3)]
-        times = [(await recorder.ask(FindMoment(revision))).at for revision in revisions]
+        times = [(await recorder.ask(FindHistoryPoint(revision))).at for revision in revisions]
         assert times == sorted(times)
-        assert (await recorder.ask(FindMoment(at=times[-1]))).revision == revisions[-1]
-        assert (await recorder.ask(FindMoment(at=times[-1] + 60_000))).revision == revisions[-1]
+        assert (await recorder.ask(FindHistoryPoint(at=times[-1]))).revision == revisions[-1]
+        assert (await recorder.ask(FindHistoryPoint(at=times[-1] + 60_000))).revision == revisions[-1]
         with pytest.raises(Refused, match="before the recorded history"):
-            await recorder.ask(FindMoment(at=times[0] - 60_000))
+            await recorder.ask(FindHistoryPoint(at=times[0] - 60_000))
         with pytest.raises(Refused, match="does not exist yet"):
             await recorder.ask(Get(["a/x"], revisions[-1] + 1))
 
@@ -159,14 +159,14 @@ async def test_changes_that_the_store_forgot_meanwhile_are_said_to_be_missing(tm
     log = MemoryLog()
     async with recorded(log, tmp_path) as (store, recorder):
         first = await put(store, "a/x", "1")
-        await recorder.ask(FindMoment(first))
+        await recorder.ask(FindHistoryPoint(first))
     async with System() as system:
         store = await system.spawn(child(Store, log, name="store"))
         lost = [await put(store, "a/x", text) for text in "23"]
         await store.ask(Compact(lost[-1]))
     async with recorded(log, tmp_path) as (store, recorder):
         last = await put(store, "a/x", "4")
-        assert [each.value.parts[0] for each in await recorder.ask(Versions("a/x"))] == [b"4", b"3", b"1"]
+        assert [each.value.parts[0] for each in await recorder.ask(GetKeyChanges("a/x"))] == [b"4", b"3", b"1"]
         assert (await recorder.ask(Get(["a/x"], last))).values[0].parts == (b"4",)
         assert (await recorder.ask(Get(["a/x"], first))).values[0].parts == (b"1",)
         with pytest.raises(Refused, match=f"revisions {lost[0]} to {lost[0]} were not recorded") as refused:
@@ -179,16 +179,16 @@ async def test_after_a_restore_the_history_continues_from_the_restored_state(tmp
     log = MemoryLog()
     async with recorded(log, tmp_path) as (store, recorder):
         shared = [await put(store, "a/x", text) for text in "12"]
-        await recorder.ask(FindMoment(shared[-1]))
+        await recorder.ask(FindHistoryPoint(shared[-1]))
     restored = MemoryLog()
     restored._entries, restored._state = list(log._entries), log._state
     async with recorded(log, tmp_path) as (store, recorder):
-        await recorder.ask(FindMoment(await put(store, "a/x", "undone")))
+        await recorder.ask(FindHistoryPoint(await put(store, "a/x", "undone")))
     async with System() as system:
         store = await system.spawn(child(Store, restored, name="store"))
         others = [await put(store, "a/x", text) for text in "345"]
     async with recorded(restored, tmp_path) as (store, recorder):
-        found = await recorder.ask(Versions("a/x"))
+        found = await recorder.ask(GetKeyChanges("a/x"))
         assert [each.value.parts[0] for each in found] == [b"5", b"4", b"3", b"2", b"1"]
         assert [each.revision for each in found] == [*reversed(others), *reversed(shared)]
 
@@ -198,7 +198,7 @@ async def test_secrets_are_encrypted_with_the_keys_of_the_store(tmp_path: Path) 
         store = await system.spawn(child(Store, MemoryLog(), name="store"))
         folder, keys = tmp_path / "history", tmp_path / "keys"
         await put(store, "core/secrets/default/first", "password-one")
-        recorder = await system.spawn(child(Recorder, store, folder, Keeping(), keys, name="recorder"))
+        recorder = await system.spawn(child(HistoryRecorder, store, folder, ArchiveRetention(), keys, name="recorder"))
         revision = await put(store, "core/secrets/default/second", "password-two")
         assert (await recorder.ask(Get(["core/secrets/default/second"], revision))).values[0].parts == (
             b"password-two",
@@ -211,7 +211,7 @@ async def test_secrets_are_encrypted_with_the_keys_of_the_store(tmp_path: Path) 
 async def test_a_damaged_file_is_set_aside_and_a_newer_format_is_left_alone(tmp_path: Path) -> None:
     log = MemoryLog()
     async with recorded(log, tmp_path) as (store, recorder):
-        await recorder.ask(FindMoment(await put(store, "a/x", "1")))
+        await recorder.ask(FindHistoryPoint(await put(store, "a/x", "1")))
     (file,) = stored(tmp_path)
     whole = file.read_bytes()
     file.write_bytes(b"no database" * 1000)

@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.store.archive.files import Files
-from orchestrator.store.archive.keeping import Keeping
+from orchestrator.store.archive.files import ArchiveFiles
+from orchestrator.store.archive.keeping import ArchiveRetention
 from orchestrator.store.protocol import Range
 
 RELEASED = Path(__file__).parent.parent / "released"
@@ -26,13 +26,13 @@ def test_a_released_history_can_be_read(tmp_path: Path, name: str) -> None:
     with tarfile.open(RELEASED / f"{name}.tar.xz") as archive:
         archive.extractall(tmp_path, filter="data")
     expected = json.loads((tmp_path / "expected.json").read_text())
-    files = Files(tmp_path / "history", Keeping())
+    files = ArchiveFiles(tmp_path / "history", ArchiveRetention())
     files.open()
     assert len(expected["states"]) == 4
     for revision, state in expected["states"].items():
-        values = files.range(Range("", revision=int(revision))).values
+        values = files.read_range(Range("", revision=int(revision))).values
         assert {value.key: sha256(b"".join(value.parts)).hexdigest()[:16] for value in values} == state
-    versions = files.versions(WEB, 0, 100)
+    versions = files.list_key_changes(WEB, 0, 100)
     assert [[each.revision, each.deleted] for each in versions] == expected["versions"]
     assert versions[0].deleted
     files.close()

@@ -4,9 +4,16 @@ commands."""
 from __future__ import annotations
 
 from orchestrator.raft.config import decode_config
-from orchestrator.raft.entry import Entry
-from orchestrator.store.commands import Command, Grant, Revoke, Transact, Write, decode_command
-from orchestrator.store.machine import Applied, Machine
+from orchestrator.raft.entry import LogEntry
+from orchestrator.store.commands import (
+    Command,
+    GrantLeaseCommand,
+    RevokeLeaseCommand,
+    TxnCommand,
+    WriteCommand,
+    decode_command,
+)
+from orchestrator.store.machine import ApplyResult, StateMachine
 from orchestrator.store.protocol import BatchReply, Change, TxnReply
 from tests.store.checks import Violation
 
@@ -34,20 +41,20 @@ class Model:
 
     def apply(self, command: Command) -> Outcomes | None:
         match command:
-            case Write() | Transact():
+            case WriteCommand() | TxnCommand():
                 if command.request_id not in self.replies:
-                    changes = command.changes if isinstance(command, Write) else command.success
-                    answer = self._write(changes) if isinstance(command, Write) else self._transact(changes)
+                    changes = command.changes if isinstance(command, WriteCommand) else command.success
+                    answer = self._write(changes) if isinstance(command, WriteCommand) else self._transact(changes)
                     if not command.request_id:
                         return answer
                     self.replies[command.request_id] = answer
                 else:
                     self.repeated += 1
                 return self.replies[command.request_id]
-            case Grant():
+            case GrantLeaseCommand():
                 self._granted += 1
                 self._leases.add(self._granted)
-            case Revoke():
+            case RevokeLeaseCommand():
                 self._revoke(command.lease)
             case _:
                 pass
@@ -103,7 +110,7 @@ class Model:
                 self._do(Change(key, None))
 
 
-def replay(committed: dict[int, Entry], first: dict[int, Applied | None]) -> Model:
+def replay(committed: dict[int, LogEntry], first: dict[int, ApplyResult | None]) -> Model:
     """The model after all committed entries. Raises ``Violation`` if the real state machine gave another result for one
     of them."""
     model = Model()
@@ -125,7 +132,7 @@ def replay(committed: dict[int, Entry], first: dict[int, Applied | None]) -> Mod
     return model
 
 
-def agree(model: Model, member: int, machine: Machine) -> None:
+def agree(model: Model, member: int, machine: StateMachine) -> None:
     """Raises ``Violation`` unless a member that has applied all entries has the same state as the model."""
     found = {key: (value.parts[0], value.mod_revision, value.lease) for key, value in machine.live.items()}
     if machine.revision != model.revision or found != model.live:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from orchestrator.raft.config import decode_config
 from orchestrator.raft.core import Raft
-from orchestrator.raft.entry import Entry
-from orchestrator.store.machine import Applied
+from orchestrator.raft.entry import LogEntry
+from orchestrator.store.machine import ApplyResult
 from tests.store.checks import Violation
 
 
@@ -13,8 +13,8 @@ class Safety:
     """Called for every new leader, and for every entry that a member applies."""
 
     def __init__(self) -> None:
-        self.committed: dict[int, Entry] = {}
-        self.first: dict[int, Applied | None] = {}
+        self.committed: dict[int, LogEntry] = {}
+        self.first: dict[int, ApplyResult | None] = {}
         """The result of each entry at the first member that applied it."""
         self._seen: dict[int, int] = {}
         # ``_seen``: for each entry, the term in which it was first applied.
@@ -31,15 +31,15 @@ class Safety:
             raise Violation(f"election safety: {known} and {member} lead term {raft.term}")
         log = raft.log
         _config(member, raft)
-        for index in range(log.mark.index + 1, self._last + 1):
+        for index in range(log.base.index + 1, self._last + 1):
             entry = self.committed.get(index)
-            if entry is not None and self._seen[index] < raft.term and log.term(index) != entry.term:
+            if entry is not None and self._seen[index] < raft.term and log.term_at(index) != entry.term:
                 raise Violation(
-                    f"leader completeness: {member} leads term {raft.term} with term {log.term(index)} at"
+                    f"leader completeness: {member} leads term {raft.term} with term {log.term_at(index)} at"
                     f" {index}, term {entry.term} is committed there"
                 )
 
-    def applied(self, member: int, term: int, entry: Entry, result: Applied | None) -> None:
+    def applied(self, member: int, term: int, entry: LogEntry, result: ApplyResult | None) -> None:
         """State-machine safety: all members apply the same entry at an index, with the same result."""
         known = self.committed.get(entry.index)
         if known is None:
@@ -65,10 +65,10 @@ def match(rafts: dict[int, Raft]) -> None:
         _config(member, raft)
     for position, (one, left) in enumerate(numbered):
         for two, right in numbered[position + 1 :]:
-            low = max(left.log.mark.index, right.log.mark.index) + 1
+            low = max(left.log.base.index, right.log.base.index) + 1
             same = False
             for index in range(min(left.log.last, right.log.last), low - 1, -1):
-                equal = left.log.term(index) == right.log.term(index)
+                equal = left.log.term_at(index) == right.log.term_at(index)
                 if same and not equal:
                     raise Violation(f"log matching: {one} and {two} differ at {index} and agree behind it")
                 same = same or equal
@@ -77,7 +77,7 @@ def match(rafts: dict[int, Raft]) -> None:
 def _config(member: int, raft: Raft) -> None:
     """The membership in effect is the last one in the log (thesis §4.1)."""
     log = raft.log
-    for entry in reversed(log.slice(log.mark.index + 1, log.last)):
+    for entry in reversed(log.slice(log.base.index + 1, log.last)):
         config = decode_config(entry.payload)
         if config is not None:
             if config != raft.config:

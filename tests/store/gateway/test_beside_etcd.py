@@ -12,7 +12,7 @@ import aiohttp
 import pytest
 
 from actors import Mailbox, System, child
-from orchestrator.store.gateway.door import Gateway, Listening
+from orchestrator.store.gateway.door import EtcdGateway, GetGatewayUrl
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.store import Store
 from tests.store import etcd
@@ -30,8 +30,8 @@ async def urls(tmp_path: Path) -> AsyncIterator[tuple[str, str]]:
     with etcd.running(tmp_path / "etcd") as theirs:
         async with System() as system:
             store = await system.spawn(child(Store, MemoryLog(), name="store", mailbox=Mailbox(8192)))
-            door = await system.spawn(child(lambda: Gateway(store), name="gateway"))
-            yield theirs, await door.ask(Listening())
+            door = await system.spawn(child(lambda: EtcdGateway(store), name="gateway"))
+            yield theirs, await door.ask(GetGatewayUrl())
 
 
 async def answer(session: aiohttp.ClientSession, url: str, path: str, body: Any) -> tuple[int, Any]:

@@ -13,10 +13,10 @@ import aiohttp
 import pytest
 
 from actors import Mailbox, Ref, System, child
-from orchestrator.store.gateway.door import Gateway, Listening
+from orchestrator.store.gateway.door import EtcdGateway, GetGatewayUrl
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.protocol import Get, SetQuota
-from orchestrator.store.snapshot_file import verify
+from orchestrator.store.snapshot_file import verify_snapshot_file
 from orchestrator.store.store import Store
 
 pytestmark = pytest.mark.real_loop
@@ -38,8 +38,8 @@ class Door:
 async def door() -> AsyncIterator[Door]:
     async with System() as system, aiohttp.ClientSession() as session:
         store = await system.spawn(child(Store, MemoryLog(), name="store", mailbox=Mailbox(8192), later=8192))
-        gateway: Ref[Any] = await system.spawn(child(lambda: Gateway(store), name="gateway"))
-        yield Door(system, store, await gateway.ask(Listening()), session)
+        gateway: Ref[Any] = await system.spawn(child(lambda: EtcdGateway(store), name="gateway"))
+        yield Door(system, store, await gateway.ask(GetGatewayUrl()), session)
 
 
 def b(text: str) -> str:
@@ -92,7 +92,7 @@ async def test_a_snapshot_comes_in_pieces(door: Door, tmp_path: Path) -> None:
         lines = [json.loads(line)["result"] for line in (await reply.read()).splitlines()]
     assert len(lines) > 1
     (tmp_path / "snapshot").write_bytes(b"".join(b64decode(line["blob"]) for line in lines))
-    assert verify(tmp_path / "snapshot") >= 2
+    assert verify_snapshot_file(tmp_path / "snapshot") >= 2
     assert "remaining_bytes" not in lines[-1]
 
 
@@ -138,6 +138,6 @@ async def test_a_socket_file_is_its_owners_alone(tmp_path: Path) -> None:
     path = tmp_path / "gateway.sock"
     async with System() as system:
         store = await system.spawn(child(Store, MemoryLog(), name="store"))
-        await system.spawn(child(lambda: Gateway(store, path=str(path)), name="gateway"))
+        await system.spawn(child(lambda: EtcdGateway(store, path=str(path)), name="gateway"))
         assert path.stat().st_mode & 0o777 == 0o600
     assert not path.exists()

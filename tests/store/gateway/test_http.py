@@ -4,18 +4,24 @@ import asyncio
 
 import pytest
 
-from orchestrator.store.gateway.http import MAX_BODY_BYTES, MAX_HEADER_BYTES, MAX_PIPELINED, Connection, Request
+from orchestrator.store.gateway.http import (
+    MAX_BODY_BYTES,
+    MAX_HEADER_BYTES,
+    MAX_PIPELINED,
+    GatewayConnection,
+    GatewayRequest,
+)
 from tests.store.gateway.wire import Wire
 
 POST = b"POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\nbody"
 
 
-def echo(request: Request) -> None:
-    request.answer(request.path + b" " + request.body)
+def echo(request: GatewayRequest) -> None:
+    request.respond(request.path + b" " + request.body)
 
 
 def connected(serve=echo) -> Wire:  # type: ignore[no-untyped-def]
-    return Wire(Connection(serve, lambda _: None))
+    return Wire(GatewayConnection(serve, lambda _: None))
 
 
 def test_a_request_in_any_pieces_is_the_same_request() -> None:
@@ -29,22 +35,22 @@ def test_a_request_in_any_pieces_is_the_same_request() -> None:
 
 
 async def test_early_requests_are_answered_in_their_order() -> None:
-    requests: list[Request] = []
+    requests: list[GatewayRequest] = []
     wire = connected(requests.append)
     wire.feed(POST.replace(b"body", b"1111") + POST.replace(b"body", b"2222") + POST.replace(b"body", b"3333"))
     for number in range(3):
         assert len(requests) == number + 1, "one at a time"
-        requests[number].answer(requests[number].body)
+        requests[number].respond(requests[number].body)
         await asyncio.sleep(0)
     assert wire.bodies() == [b"1111", b"2222", b"3333"]
 
 
 async def test_a_flood_of_early_requests_stops_the_reading_until_they_are_served() -> None:
-    requests: list[Request] = []
+    requests: list[GatewayRequest] = []
     wire = connected(requests.append)
     wire.feed(POST * (MAX_PIPELINED + 1))
     assert not wire.reading
-    requests[0].answer(b"")
+    requests[0].respond(b"")
     assert wire.reading
 
 
@@ -85,12 +91,12 @@ def test_what_is_no_request_is_refused_and_hung_up_on(sent: bytes, status: int) 
 
 
 def test_a_client_that_goes_leaves_nothing_behind() -> None:
-    gone: list[Connection] = []
-    requests: list[Request] = []
-    connection = Connection(requests.append, gone.append)
+    gone: list[GatewayConnection] = []
+    requests: list[GatewayRequest] = []
+    connection = GatewayConnection(requests.append, gone.append)
     wire = Wire(connection)
     wire.feed(POST)
     connection.connection_lost(None)
-    requests[0].answer(b"late")
+    requests[0].respond(b"late")
     assert wire.written == b""
     assert gone == [connection]

@@ -6,13 +6,13 @@ import asyncio
 import re
 from typing import Any, cast
 
-from orchestrator.store.gateway.http import Connection
+from orchestrator.store.gateway.http import GatewayConnection
 
 ANSWER = re.compile(rb"HTTP/1\.1 (\d{3}) [A-Za-z ]+\r\n(?:[^\r\n]+\r\n)*\r\n")
 
 
 class Wire:
-    def __init__(self, connection: Connection) -> None:
+    def __init__(self, connection: GatewayConnection) -> None:
         self.written = b""
         self.closed = False
         self.reading = True

@@ -13,7 +13,7 @@ import time
 from collections import defaultdict
 from pathlib import Path
 
-from orchestrator.composition.pki import prepare_member
+from orchestrator.composition.pki import ensure_member_certificate
 from orchestrator.daemon.loop import new_loop
 from tests.store.checks import Violation
 from tests.store.members.faults import KINDS, Kind, drawn
@@ -33,7 +33,7 @@ def main() -> int:
     options = parser.parse_args()
     began, lives = time.monotonic(), list[Lived]()
     root = Path(tempfile.mkdtemp(prefix="podium-members-"))
-    prepare_member(root / AUTHORITY, root / AUTHORITY, 1, time.time())
+    ensure_member_certificate(root / AUTHORITY, root / AUTHORITY, 1, time.time())
     without = unavailable(root)
     if without:
         print(f"no slow and no full disks: {without}")

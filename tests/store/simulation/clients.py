@@ -10,11 +10,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from orchestrator.store.commands import Command, CompactTo, Grant, Transact, Write
-from orchestrator.store.machine import Applied, Denied
-from orchestrator.store.member import Lost
-from orchestrator.store.protocol import BatchReply, Change, Get, LeaseReply, Outcome, Result, TxnReply
-from orchestrator.store.reading import get
+from orchestrator.store.commands import Command, CompactCommand, GrantLeaseCommand, TxnCommand, WriteCommand
+from orchestrator.store.machine import ApplyResult, CommandDenied
+from orchestrator.store.member import ProposalFailure
+from orchestrator.store.protocol import BatchReply, Change, ChangeOutcome, ChangeResult, Get, LeaseReply, TxnReply
+from orchestrator.store.reading import read_keys
 from tests.store.simulation.node import SimulatedMember
 from tests.store.simulation.world import World
 
@@ -131,7 +131,7 @@ class Client:
         self._count += 1
         request = f"c{self._number}.{self._count}"
         at = round(self._world.now)
-        command = Transact(at, [], changes, [], request) if atomic else Write(at, changes, request)
+        command = TxnCommand(at, [], changes, [], request) if atomic else WriteCommand(at, changes, request)
         self._try_write(operation, command, 1)
 
     def _fresh(self) -> bytes:
@@ -150,10 +150,10 @@ class Client:
                 else:
                     self._later()
 
-        def answer(result: Applied | Lost) -> None:
+        def answer(result: ApplyResult | ProposalFailure) -> None:
             if operation.ended is not None:
                 return
-            if isinstance(result, Lost):
+            if isinstance(result, ProposalFailure):
                 self._world.after(20.0, again)
                 return
             self._finish(operation, result)
@@ -166,7 +166,7 @@ class Client:
         if node is not None:
             node.do(lambda: node.member.propose(command, answer))
 
-    def _finish(self, operation: Operation, applied: Applied) -> None:
+    def _finish(self, operation: Operation, applied: ApplyResult) -> None:
         reply = applied.reply
         assert isinstance(reply, BatchReply | TxnReply), f"a write is answered with {reply}"
         operation.ended = self._world.now
@@ -175,15 +175,15 @@ class Client:
             operation.results.append((result.outcome.name, result.revision, None))
             self._learn(key, result)
 
-    def _learn(self, key: str, result: Result) -> None:
-        if result.outcome in (Outcome.DONE, Outcome.CONFLICT):
+    def _learn(self, key: str, result: ChangeResult) -> None:
+        if result.outcome in (ChangeOutcome.DONE, ChangeOutcome.CONFLICT):
             self._known[key] = result.revision
 
     def _compact(self) -> None:
         node = self._choose()
         if node is not None and node.up:
             revision = max(1, node.member.replica.machine.revision - self._draw.choice([0, 2, 10]))
-            node.do(lambda: node.member.propose(CompactTo(round(self._world.now), revision), None))
+            node.do(lambda: node.member.propose(CompactCommand(round(self._world.now), revision), None))
         self._later()
 
     # Reads
@@ -213,9 +213,9 @@ class Client:
                 self._world.after(20.0, again)
                 return
             assert node is not None
-            if self._world.now == operation.began and not node.member.replica.alone and node.member.leads:
+            if self._world.now == operation.began and not node.member.replica.is_sole_voter and node.member.is_leader:
                 self._world.tally.happened("read by lease")
-            reply = get(node.member.replica.machine, Get(list(operation.keys)))
+            reply = read_keys(node.member.replica.machine, Get(list(operation.keys)))
             operation.ended = self._world.now
             operation.revision = reply.revision
             for key, value in zip(operation.keys, reply.values, strict=True):
@@ -247,7 +247,7 @@ class Passing(Client):
 
 
 def _confirm(node: SimulatedMember, answer: object) -> None:
-    node.member.catch_up()
+    node.member.process_due_ticks()
     node.member.read(answer)  # type: ignore[arg-type]
 
 
@@ -271,11 +271,11 @@ class Holder:
         began = self._world.now
         answered: list[bool] = []
 
-        def answer(applied: Applied | Lost) -> None:
-            if answered or not isinstance(applied, Applied):
+        def answer(applied: ApplyResult | ProposalFailure) -> None:
+            if answered or not isinstance(applied, ApplyResult):
                 return
             answered.append(True)
-            if isinstance(applied.reply, Denied) or not isinstance(applied.reply, LeaseReply):
+            if isinstance(applied.reply, CommandDenied) or not isinstance(applied.reply, LeaseReply):
                 self._world.after(200.0, self._grant)
                 return
             lease = applied.reply.lease
@@ -290,13 +290,13 @@ class Holder:
 
         self._world.after(2 * PATIENCE_MILLISECONDS, give_up)
         if node is not None:
-            node.do(lambda: node.member.propose(Grant(round(began), round(self._ttl)), answer))
+            node.do(lambda: node.member.propose(GrantLeaseCommand(round(began), round(self._ttl)), answer))
 
     def _hang(self, lease: int) -> None:
         node = self._place.some_node()
         if node is not None:
             change = Change(f"lease/{self._number}", (b"held",), lease=lease)
-            node.do(lambda: node.member.propose(Write(round(self._world.now), [change]), None))
+            node.do(lambda: node.member.propose(WriteCommand(round(self._world.now), [change]), None))
 
     def _wait(self, lease: int) -> None:
         self._world.after(self._ttl * self._draw.choice([0.2, 0.5, 0.9, 1.1, 1.3]), self._renew, lease)
@@ -332,5 +332,5 @@ class Holder:
 
 
 def _keep(node: SimulatedMember, lease: int, answer: object) -> None:
-    node.member.catch_up()
+    node.member.process_due_ticks()
     node.member.keep_alive(lease, answer)  # type: ignore[arg-type]

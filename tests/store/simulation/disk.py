@@ -10,12 +10,12 @@ import random
 from collections.abc import AsyncIterator, Generator, Iterable
 from typing import NamedTuple
 
-from orchestrator.raft.entry import Entry, HardState, Mark
-from orchestrator.store.batch import Damaged, decode_batch, encode_batch
+from orchestrator.raft.entry import HardState, LogEntry, LogPosition
+from orchestrator.store.batch import BatchDamaged, decode_batch, encode_batch
 from orchestrator.store.errors import LogCorrupt, UnknownFormat
-from orchestrator.store.log import LogStatistics, Recovered
+from orchestrator.store.log import LogStatistics, RecoveredLog
 from orchestrator.store.schema import FORMAT
-from orchestrator.store.upgrade import decode_batch_2, rewrite
+from orchestrator.store.upgrade import convert_legacy_batch, decode_legacy_batch
 from tests.store.older import encode_batch_2
 from tests.store.simulation.tally import Tally
 
@@ -51,24 +51,24 @@ class SimulatedLog:
         self.slow = draw.choice([1.0, 4.0, 15.0])
         """The maximum duration of a usual sync in milliseconds."""
         self._rows: list[_Row] = []
-        self._mark = Mark()
+        self._mark = LogPosition()
         self._chunks: list[bytes] = []
         self._seal: int | None = None
         self._pending: _Row | None = None
-        self._pending_snapshot: tuple[Mark, list[bytes]] | None = None
+        self._pending_snapshot: tuple[LogPosition, list[bytes]] | None = None
         self._pending_upgrade: list[_Row] | None = None
 
-    async def open(self) -> Recovered:
+    async def open(self) -> RecoveredLog:
         if self.format > self.software:
             raise UnknownFormat("the simulated log", self.format, self.software)
-        state, entries, cut = HardState(), list[Entry](), ""
+        state, entries, cut = HardState(), list[LogEntry](), ""
         self._seal = None
         for number, row in enumerate(self._rows):
             try:
                 state, found = self._read(row.data)
-            except Damaged as error:
+            except BatchDamaged as error:
                 if number + 1 < len(self._rows):
-                    raise LogCorrupt("the simulated log", error.where, error.expected, error.found) from error
+                    raise LogCorrupt("the simulated log", error.where, error.expected, error.actual) from error
                 cut = str(error)
                 del self._rows[number:]
                 break
@@ -80,11 +80,11 @@ class SimulatedLog:
                 entries += found
         if self.format < self.software:
             await self._upgrade()
-        return Recovered(state, self._mark, entries, cut)
+        return RecoveredLog(state, self._mark, entries, cut)
 
-    def _read(self, data: bytes) -> tuple[HardState, list[Entry]]:
+    def _read(self, data: bytes) -> tuple[HardState, list[LogEntry]]:
         if self.format < FORMAT:
-            return decode_batch_2(data)
+            return decode_legacy_batch(data)
         batch = decode_batch(data, self._seal)
         self._seal = batch.seal
         return batch.state, batch.entries
@@ -93,7 +93,7 @@ class SimulatedLog:
         """Upgrade all rows in one transaction, as the real log does."""
         upgraded, seal = [], 0
         for last, count, data in self._rows:
-            data, seal = rewrite(data, seal)
+            data, seal = convert_legacy_batch(data, seal)
             upgraded.append(_Row(last, count, data))
         self._pending_upgrade = upgraded
         await Wait(1.0 + self._draw.random() * 4 * self.slow)
@@ -104,7 +104,7 @@ class SimulatedLog:
     def _take_upgrade(self, upgraded: list[_Row]) -> None:
         self._rows, self.format, self._pending_upgrade = upgraded, FORMAT, None
 
-    async def append(self, state: HardState, entries: list[Entry]) -> None:
+    async def append(self, state: HardState, entries: list[LogEntry]) -> None:
         last = entries[-1].index if entries else (self._rows[-1].last if self._rows else 0)
         if self.format < FORMAT:
             data, seal = encode_batch_2(state, entries), None
@@ -115,8 +115,8 @@ class SimulatedLog:
         self._pending, self._seal = None, seal
         self._rows.append(row)
 
-    async def save_snapshot(self, mark: Mark, chunks: Iterable[bytes]) -> None:
-        self._pending_snapshot = (mark, list(chunks))
+    async def save_snapshot(self, position: LogPosition, chunks: Iterable[bytes]) -> None:
+        self._pending_snapshot = (position, list(chunks))
         await Wait(1.0 + self._draw.random() * 4 * self.slow)
         self._mark, self._chunks = self._pending_snapshot
         self._pending_snapshot = None
@@ -131,11 +131,11 @@ class SimulatedLog:
         while len(self._rows) > 1 and self._rows[0].last <= through:
             del self._rows[0]
 
-    async def tidy(self) -> None:
+    async def checkpoint(self) -> None:
         return None
 
     @property
-    def untidy(self) -> bool:
+    def needs_checkpoint(self) -> bool:
         return False
 
     async def close(self) -> None:

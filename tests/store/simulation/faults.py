@@ -6,9 +6,9 @@ from collections.abc import Callable, Generator
 from functools import partial
 from typing import Protocol
 
-from orchestrator.raft.config import Config, Unsafe
+from orchestrator.raft.config import Membership, UnsafeMembershipChange
 from orchestrator.raft.core import NotLeader
-from orchestrator.store.commands import Write
+from orchestrator.store.commands import WriteCommand
 from orchestrator.store.errors import UnknownFormat
 from orchestrator.store.protocol import Change
 from tests.store.simulation.clients import Client, Passing
@@ -221,7 +221,7 @@ class Faults:
 
     def _lose(self, node: SimulatedMember, life: int, lost: int) -> None:
         if node.life == life and node.up:
-            node.do(lambda: node.member.lost(lost))
+            node.do(lambda: node.member.on_connection_lost(lost))
 
     def _break(self) -> None:
         self._break_connections(self._target())
@@ -274,18 +274,18 @@ class Faults:
         leader = self._place.leader()
         if leader is not None and leader.ready:
             to = self._draw.choice(list(self._place.nodes))
-            self._ask(leader, lambda: leader.member.replica.raft.transfer(to))
+            self._ask(leader, lambda: leader.member.replica.raft.transfer_leadership(to))
 
     def _ask(self, node: SimulatedMember, action: Callable[[], object]) -> None:
         def careful() -> None:
             try:
                 action()
-            except (NotLeader, Unsafe):
+            except (NotLeader, UnsafeMembershipChange):
                 pass
 
         node.do(careful)
 
-    def _reconfigure(self, change: Callable[[Config], Config]) -> None:
+    def _reconfigure(self, change: Callable[[Membership], Membership]) -> None:
         leader = self._place.leader()
         if leader is not None and leader.ready:
             raft = leader.member.replica.raft
@@ -294,7 +294,7 @@ class Faults:
     def _grow(self) -> None:
         if len(self._place.nodes) < 6 and self._place.leader() is not None:
             number = self._place.add_node()
-            self._reconfigure(lambda config: Config(config.voters, (*config.learners, number)))
+            self._reconfigure(lambda config: Membership(config.voters, (*config.learners, number)))
 
     def _promote(self) -> None:
         """Promote all learners at once. The leader refuses those that must not become voters yet."""
@@ -434,7 +434,7 @@ class Faults:
             self._world.after(500 + self._draw.random() * 700, self._go_on, leader, leader.life)
         elif way == "handing over":
             to = self._draw.choice(others)
-            self._ask(leader, lambda: leader.member.replica.raft.transfer(to))
+            self._ask(leader, lambda: leader.member.replica.raft.transfer_leadership(to))
             self._world.after(self._draw.random() * 30, self._cut_inward, leader)
         else:
             self._place.network.isolate(leader.number, others, inward=way != "mute", outward=way != "deaf")
@@ -475,22 +475,22 @@ class Faults:
     def _successor(self, old: SimulatedMember) -> Callable[[], SimulatedMember | None]:
         def choose() -> SimulatedMember | None:
             others = [node for node in self._place.nodes.values() if node.ready and node is not old]
-            leading = [node for node in others if node.member.leads]
+            leading = [node for node in others if node.member.is_leader]
             return self._draw.choice(leading or others) if others else None
 
         return choose
 
     def _propose_to(self, node: SimulatedMember) -> None:
         change = Change("alone", (b"alone %d" % round(self._world.now),))
-        node.do(lambda: node.member.propose(Write(round(self._world.now), [change]), None))
+        node.do(lambda: node.member.propose(WriteCommand(round(self._world.now), [change]), None))
 
 
-def _without(number: int, config: Config) -> Config:
-    return Config(
+def _without(number: int, config: Membership) -> Membership:
+    return Membership(
         tuple(voter for voter in config.voters if voter != number),
         tuple(learner for learner in config.learners if learner != number),
     )
 
 
-def _promoted(learner: int, config: Config) -> Config:
-    return Config((*config.voters, learner), tuple(other for other in config.learners if other != learner))
+def _promoted(learner: int, config: Membership) -> Membership:
+    return Membership((*config.voters, learner), tuple(other for other in config.learners if other != learner))

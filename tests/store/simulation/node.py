@@ -8,11 +8,11 @@ from typing import Any
 
 from actors import Ref, Tell
 from orchestrator.raft.ready import Ready
-from orchestrator.raft.settings import Settings
-from orchestrator.store.member import Member
-from orchestrator.store.replica import Done, Replica
-from orchestrator.store.watch import Watches
-from orchestrator.store.wire import Wire
+from orchestrator.raft.settings import RaftSettings
+from orchestrator.store.member import StoreMember
+from orchestrator.store.replica import AppliedEntries, Replica
+from orchestrator.store.watch import WatchRegistry
+from orchestrator.store.wire import MemberMessage
 from tests.store.simulation.disk import SimulatedLog, Wait
 from tests.store.simulation.software import Software
 from tests.store.simulation.world import EPOCH_MILLISECONDS, World
@@ -27,21 +27,21 @@ MAX_SKEW = 1.2
 """How much faster or slower than real time a clock may run."""
 
 
-class _Observed(Member):
+class _Observed(StoreMember):
     """A member that reports what it has applied."""
 
-    observe: Callable[[Done], None]
+    observe: Callable[[AppliedEntries], None]
     extended: Callable[[int, int], None]
     restored: Callable[[], None]
 
-    def _seen(self, ready: Ready, done: Done) -> None:
+    def _on_entries_applied(self, ready: Ready, done: AppliedEntries) -> None:
         self.observe(done)
-        super()._seen(ready, done)
+        super()._on_entries_applied(ready, done)
 
-    def _extend(self, number: int) -> int:
-        ttl = super()._extend(number)
+    def _renew_lease(self, lease_id: int) -> int:
+        ttl = super()._renew_lease(lease_id)
         if ttl:
-            self.extended(number, ttl)
+            self.extended(lease_id, ttl)
         return ttl
 
     def _on_restored(self) -> None:
@@ -62,8 +62,8 @@ class SimulatedMember:
         software: Software,
         *,
         leases: bool,
-        send: Callable[[Wire], None],
-        applied: Callable[[SimulatedMember, Done], None],
+        send: Callable[[MemberMessage], None],
+        applied: Callable[[SimulatedMember, AppliedEntries], None],
         extended: Callable[[SimulatedMember, int, int], None],
         led: Callable[[SimulatedMember], None],
         told: Callable[[Ref[Any], Tell], bool],
@@ -112,7 +112,7 @@ class SimulatedMember:
         """Raises ``UnknownFormat`` if a newer version has written the log."""
         self.life += 1
         self._again = False
-        settings = Settings(
+        settings = RaftSettings(
             self.number,
             self._founders,
             self._world.random.randrange,
@@ -121,8 +121,8 @@ class SimulatedMember:
             append_bytes=self._append_bytes,
             lease_ticks=LEASE_TICKS if self._leases else 0,
         )
-        self._replica = Replica(self.log, settings, self._send, kept_entries=self._kept)
-        self.watches = Watches(self._told, partial(self._tell_again, self.life))
+        self._replica = Replica(self.log, settings, self._send, retained_entries=self._kept)
+        self.watches = WatchRegistry(self._told, partial(self._tell_again, self.life))
         self.member = _Observed(
             self._replica,
             send=self._send,
@@ -159,7 +159,7 @@ class SimulatedMember:
 
     # Inputs
 
-    def receive(self, message: Wire) -> None:
+    def receive(self, message: MemberMessage) -> None:
         if self.paused:
             self._backlog.append(lambda: self.receive(message))
         elif self.up:
@@ -187,18 +187,18 @@ class SimulatedMember:
 
     def _tick(self, life: int) -> None:
         if life == self.life:
-            self.do(self.member.catch_up)
+            self.do(self.member.process_due_ticks)
             self._world.after(TICK_MILLISECONDS / self._rate, self._tick, life)
 
     def _expire(self, life: int) -> None:
         if life == self.life:
-            self.do(lambda: self.member.expire(self.milliseconds()))
+            self.do(lambda: self.member.expire_leases(self.milliseconds()))
             self._world.after(EXPIRE_MILLISECONDS, self._expire, life)
 
     def _tell_again(self, life: int, seconds: float) -> None:
         def retry() -> None:
             if life == self.life:
-                self.do(self.watches.retry)
+                self.do(self.watches.retry_stalled)
 
         self._world.after(seconds * 1000, retry)
 
@@ -213,14 +213,14 @@ class SimulatedMember:
     async def _work(self) -> None:
         busy = True
         while busy:
-            busy = await self.member.perform()
+            busy = await self.member.process_ready()
             raft = self._replica.raft
-            if self.member.leads and raft.term != self._led:
+            if self.member.is_leader and raft.term != self._led:
                 self._led = raft.term
                 self._led_by(self)
-            if self.snapshot_due and self._replica.applied > 0 and not self._replica.restoring:
+            if self.snapshot_due and self._replica.applied > 0 and not self._replica.is_restoring:
                 self.snapshot_due = False
-                await self._replica.snapshot()
+                await self._replica.take_snapshot()
 
     def _resume(self, life: int) -> None:
         if life != self.life:

@@ -14,7 +14,7 @@ import msgspec
 
 from orchestrator.raft.messages import PROTOCOL
 from orchestrator.store.schema import FORMAT
-from orchestrator.store.wire import Forward, Wire, decode_wire, encode_wire
+from orchestrator.store.wire import ForwardProposal, MemberMessage, decode_wire, encode_wire
 
 
 class Software(NamedTuple):
@@ -37,7 +37,7 @@ _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list).decode
 
 
-def spoken(message: Wire, by: Software) -> bytes:
+def spoken(message: MemberMessage, by: Software) -> bytes:
     """The bytes that a member of the version ``by`` sends for this message."""
     frame = encode_wire(message)
     if by is CURRENT:
@@ -50,13 +50,13 @@ def spoken(message: Wire, by: Software) -> bytes:
     return _encode([*fields, "of a later version"])
 
 
-def heard(frame: bytes, by: Software) -> Wire:
+def heard(frame: bytes, by: Software) -> MemberMessage:
     """The message as a member of the version ``by`` decodes it. Raises ``msgspec.MsgspecError`` for an unknown message
     type."""
     if by is OLDER:
         fields = _decode(frame)
         frame = _encode(fields[: FIELDS_BEFORE.get(fields[0])])
-    said: Wire = decode_wire(frame)
+    said: MemberMessage = decode_wire(frame)
     return said
 
 
@@ -64,4 +64,4 @@ def unknown_word(sender: int, to: int, draw: random.Random) -> bytes:
     """Something that only a future version sends: an unknown message, or a request to propose an unknown command."""
     if draw.random() < 0.5:
         return _encode([UNKNOWN_KIND, sender, to, 1, {}])
-    return encode_wire(Forward(sender, to, 1 << 40, _encode([UNKNOWN_KIND, 0, "of a later version"])))
+    return encode_wire(ForwardProposal(sender, to, 1 << 40, _encode([UNKNOWN_KIND, 0, "of a later version"])))

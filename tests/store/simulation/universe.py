@@ -8,15 +8,15 @@ from contextlib import contextmanager
 from typing import Any
 
 from actors import Ref, Tell
-from orchestrator.raft.config import Config, decode_config
+from orchestrator.raft.config import Membership, decode_config
 from orchestrator.raft.messages import TimeoutNow
 from orchestrator.store import requests
-from orchestrator.store.commands import Revoke, Write, decode_command
-from orchestrator.store.machine import Applied
-from orchestrator.store.member import TOO_LATE, Lost
+from orchestrator.store.commands import RevokeLeaseCommand, WriteCommand, decode_command
+from orchestrator.store.machine import ApplyResult
+from orchestrator.store.member import TOO_LATE, ProposalFailure
 from orchestrator.store.protocol import Change, CompactReply, LeaseReply
-from orchestrator.store.replica import Done
-from orchestrator.store.wire import Placed, Wire
+from orchestrator.store.replica import AppliedEntries
+from orchestrator.store.wire import ForwardReply, MemberMessage
 from tests.store.checks import Violation, clients, leases, registers, watching
 from tests.store.checks.model import agree, replay
 from tests.store.checks.safety import Safety, match
@@ -49,7 +49,7 @@ class Universe:
         draw = self.world.random
         self.tally = self.world.tally
         forgetful = self.world.apart.random() < FORGETFUL
-        self._remembered = self.world.apart.choice([3, 4, 6, 12]) if forgetful else requests.MAX_REMEMBERED
+        self._remembered = self.world.apart.choice([3, 4, 6, 12]) if forgetful else requests.MAX_CACHED_REPLIES
         self.tries = 1 if forgetful else MAX_TRIES
         self._installed = draw.choice(INSTALLED)
         if forgetful:
@@ -69,7 +69,7 @@ class Universe:
         founders = tuple(range(1, draw.choice(SIZES) + 1))
         self._founders = founders
         self.tally.happened(f"group of {len(founders)}")
-        self._config = Config(founders)
+        self._config = Membership(founders)
         self._term = 0
         # ``_config`` and ``_term``: the last membership in the log, and the highest term with a leader.
         self._invited = (0, 0)
@@ -99,7 +99,7 @@ class Universe:
 
     def leader(self) -> SimulatedMember | None:
         """The leader with the highest term."""
-        leading = [node for node in self.nodes.values() if node.ready and node.member.leads]
+        leading = [node for node in self.nodes.values() if node.ready and node.member.is_leader]
         return max(leading, key=lambda node: node.member.replica.raft.term, default=None)
 
     def add_node(self) -> int:
@@ -128,19 +128,19 @@ class Universe:
 
     # What happens
 
-    def _deliver(self, message: Wire) -> None:
+    def _deliver(self, message: MemberMessage) -> None:
         node = self.nodes.get(message.to)
         if node is not None:
             if isinstance(message, TimeoutNow):
                 self._invited = (message.term + 1, message.to)
-            elif isinstance(message, Placed) and message.index == TOO_LATE:
+            elif isinstance(message, ForwardReply) and message.index == TOO_LATE:
                 self.tally.happened("retry refused as too late")
             node.receive(message)
 
     def _told(self, subscriber: Ref[Any], message: Tell) -> bool:
         return self._by_path[subscriber.path].told(message)
 
-    def _applied(self, node: SimulatedMember, done: Done) -> None:
+    def _applied(self, node: SimulatedMember, done: AppliedEntries) -> None:
         for entry, result in done:
             fresh = entry.index not in self.safety.committed
             if fresh and result is None:
@@ -150,13 +150,13 @@ class Universe:
             self.safety.applied(node.number, node.member.replica.raft.term, entry, result)
             if fresh and result is not None and len(entry.payload) < 32:
                 command = decode_command(entry.payload)
-                if isinstance(command, Revoke) and command.expired:
+                if isinstance(command, RevokeLeaseCommand) and command.expired:
                     self._expired.setdefault(command.lease, self.world.now)
                     self.tally.happened("store lease expired")
-            if result is not None and isinstance(result.reply, LeaseReply) and node.member.leads:
+            if result is not None and isinstance(result.reply, LeaseReply) and node.member.is_leader:
                 self._keeper(node).granted(node.member.replica.raft.term, result.reply.lease, node.seconds())
 
-    def _reconfigured(self, config: Config | None) -> None:
+    def _reconfigured(self, config: Membership | None) -> None:
         if config is not None:
             old, self._config = self._config, config
             for member in config.members:
@@ -217,13 +217,13 @@ class Universe:
         raise Violation(f"no progress {PEACE_MILLISECONDS:.0f} ms after everything was healed: {self._state()}")
 
     def _write(self, node: SimulatedMember, written: set[int], asked: set[int]) -> None:
-        def answer(result: Applied | Lost) -> None:
-            if isinstance(result, Applied):
+        def answer(result: ApplyResult | ProposalFailure) -> None:
+            if isinstance(result, ApplyResult):
                 written.add(node.number)
             else:
                 asked.discard(node.number)
 
-        command = Write(round(self.world.now), [Change(f"peace/{node.number}", (b"now",))])
+        command = WriteCommand(round(self.world.now), [Change(f"peace/{node.number}", (b"now",))])
         node.do(lambda: node.member.propose(command, answer))
 
     def _check(self) -> None:
@@ -255,8 +255,8 @@ class Universe:
 @contextmanager
 def _remembering(count: int) -> Iterator[None]:
     """Within this context members store only ``count`` replies to proposals."""
-    usual, requests.MAX_REMEMBERED = requests.MAX_REMEMBERED, count
+    usual, requests.MAX_CACHED_REPLIES = requests.MAX_CACHED_REPLIES, count
     try:
         yield
     finally:
-        requests.MAX_REMEMBERED = usual
+        requests.MAX_CACHED_REPLIES = usual

@@ -8,7 +8,7 @@ import msgspec
 
 from actors import Ref, Tell
 from orchestrator.store.protocol import Changes, Event, Refusal, Watch, WatchEnded
-from orchestrator.store.reading import Unreadable, check_revision
+from orchestrator.store.reading import RevisionUnavailable, check_revision
 from tests.store.simulation.node import SimulatedMember
 from tests.store.simulation.world import World
 
@@ -62,7 +62,7 @@ class Watcher:
         revision = self._stretch.end if self._stretch is not None else 0
         try:
             check_revision(machine, revision)
-        except Unreadable as error:
+        except RevisionUnavailable as error:
             if error.refusal is Refusal.COMPACTED:
                 self._stretch = None  # a real client would list the objects instead
             return
@@ -71,7 +71,7 @@ class Watcher:
             self._stretch = Stretch(machine.revision, self.prefix)
             self.stretches.append(self._stretch)
             revision = machine.revision
-        missed = machine.history.after(revision)
+        missed = machine.history.records_after(revision)
         watch = Watch(cast(Ref[Any], self), self.prefix, revision=revision, progress=True, credit=4)
         self._number = node.watches.open(watch, machine.revision, missed)
 
@@ -100,4 +100,4 @@ class Watcher:
 
     def _credit(self, node: SimulatedMember, life: int, number: int) -> None:
         if node.life == life and node.up:
-            node.watches.credit(number, 1, node.member.replica.machine.revision)
+            node.watches.add_credit(number, 1, node.member.replica.machine.revision)

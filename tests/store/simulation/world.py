@@ -9,7 +9,7 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.store.wire import Wire
+from orchestrator.store.wire import MemberMessage
 from tests.store.simulation.software import CURRENT, NEWER, Software, heard, spoken, unknown_word
 from tests.store.simulation.tally import Tally
 
@@ -48,7 +48,12 @@ class Network:
     """``loss`` and ``doubled`` are chances, ``slow`` the longest usual delay. ``cut`` holds pairs (from, to)."""
 
     def __init__(
-        self, world: World, deliver: Callable[[Wire], None], software: Callable[[int], Software], *, mixed: bool
+        self,
+        world: World,
+        deliver: Callable[[MemberMessage], None],
+        software: Callable[[int], Software],
+        *,
+        mixed: bool,
     ) -> None:
         """``deliver`` passes a message to its receiver. ``software`` returns the version that a member runs; ``mixed``:
         there may be several versions."""
@@ -72,9 +77,9 @@ class Network:
         self.delayed: dict[tuple[int, int], float] = {}
         """The additional delay in milliseconds for each pair."""
 
-    def send(self, message: Wire) -> None:
+    def send(self, message: MemberMessage) -> None:
         draw, pair = self._world.random, (message.sender, message.to)
-        said: Wire | bytes = self._said(message, pair) if self._mixed or self.coded else message
+        said: MemberMessage | bytes = self._said(message, pair) if self._mixed or self.coded else message
         if pair in self.silenced or draw.random() < self.loss:
             self._world.tally.happened("message lost")
             return
@@ -83,7 +88,7 @@ class Network:
             self._world.tally.happened("message doubled")
             self._send_once(pair, said)
 
-    def _said(self, message: Wire, pair: tuple[int, int]) -> Wire | bytes:
+    def _said(self, message: MemberMessage, pair: tuple[int, int]) -> MemberMessage | bytes:
         speaker, hearer = self._software(pair[0]), self._software(pair[1])
         if speaker is not hearer:
             self._world.tally.happened("message between versions")
@@ -91,7 +96,7 @@ class Network:
             self._send_once(pair, unknown_word(*pair, self._world.random))
         return message if speaker is hearer is CURRENT and not self.coded else spoken(message, speaker)
 
-    def _send_once(self, pair: tuple[int, int], said: Wire | bytes) -> None:
+    def _send_once(self, pair: tuple[int, int], said: MemberMessage | bytes) -> None:
         draw = self._world.random
         delay = 0.5 + draw.random() * self.slow
         if draw.random() < self.late:
@@ -101,7 +106,7 @@ class Network:
         self._sent += 1
         self._world.after(delay, self._deliver, pair, said, self._sent)
 
-    def _deliver(self, pair: tuple[int, int], said: Wire | bytes, number: int) -> None:
+    def _deliver(self, pair: tuple[int, int], said: MemberMessage | bytes, number: int) -> None:
         tally = self._world.tally
         if pair in self.cut:
             tally["message cut off"] += 1

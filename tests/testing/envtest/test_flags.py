@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 from orchestrator.apiserver.flags import FlagError
-from orchestrator.testing.envtest.flags import parse, read
+from orchestrator.testing.envtest.flags import build_settings, parse_flags
 
 
 def test_flags_have_their_value_after_an_equals_sign_or_a_space() -> None:
     words = ["--secure-port=1", "--v", "4", "--anonymous-auth", "--audit-log-path", "-", "--x=1", "--x=2", "-y=a=b"]
-    assert parse(words) == {
+    assert parse_flags(words) == {
         "secure-port": "1",
         "v": "4",
         "anonymous-auth": "true",
@@ -21,7 +21,7 @@ def test_flags_have_their_value_after_an_equals_sign_or_a_space() -> None:
         "y": "a=b",
     }
     with pytest.raises(FlagError, match="expected a flag"):
-        parse(["serve"])
+        parse_flags(["serve"])
 
 
 def test_envtest_configures_ports_keys_and_admission(tmp_path: Path) -> None:
@@ -32,7 +32,7 @@ def test_envtest_configures_ports_keys_and_admission(tmp_path: Path) -> None:
         "--service-account-issuer=https://127.0.0.1:12345/", "--service-account-signing-key-file=sa.key",
         "--max-requests-inflight=3", "--anonymous-auth=false", "--event-ttl=1m", "--feature-gates=A=true",
     ]  # fmt: skip
-    found = read(parse(words), tmp_path / "work")
+    found = build_settings(parse_flags(words), tmp_path / "work")
     assert (found.cluster.listen, found.cluster.service_cidr) == (("127.0.0.1", 12345), "10.0.0.0/24")
     assert found.cluster.apiserver == {
         "authorization-mode": "RBAC", "disable-admission-plugins": "ServiceAccount,PodSecurity",
@@ -57,4 +57,4 @@ def test_envtest_configures_ports_keys_and_admission(tmp_path: Path) -> None:
 )
 def test_a_wrong_value_is_refused(word: str, message: str) -> None:
     with pytest.raises(FlagError, match=message):
-        read(parse([word]), Path())
+        build_settings(parse_flags([word]), Path())

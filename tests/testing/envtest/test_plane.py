@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 
 from orchestrator.store.memory_log import MemoryLog
-from orchestrator.testing.envtest.plane import REMOVAL_SECONDS, Plane
+from orchestrator.testing.envtest.plane import REMOVAL_SECONDS, EnvtestApiServer
 from tests.apiserver.harness import ApiServerHarness, body_of, pod
 
 
 async def test_operators_have_time_to_see_that_a_pod_is_deleted() -> None:
-    async with Plane(None, MemoryLog()) as plane:
+    async with EnvtestApiServer(None, MemoryLog()) as plane:
         api = ApiServerHarness(plane.system, plane.api)
         await api.create("serviceaccounts", {"metadata": {"name": "default"}})  # no controller creates it
         assert (await api.create("pods", pod("p"))).code == 201

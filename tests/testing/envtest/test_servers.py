@@ -65,8 +65,8 @@ class Environment:
         self.etcd_url, self.port = f"http://127.0.0.1:{free_port()}", free_port()
         ca = certs.make_ca(NOW)
         serving, admin = (
-            certs.make_serving(ca, NOW, ["127.0.0.1"]),
-            certs.make_client(ca, NOW, "me", ["system:masters"]),
+            certs.make_serving_cert(ca, NOW, ["127.0.0.1"]),
+            certs.make_client_cert(ca, NOW, "me", ["system:masters"]),
         )
         for name, pair in (("ca", ca), ("apiserver", serving), ("admin", admin)):
             pair.save(folder, name)

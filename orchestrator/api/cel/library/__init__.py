@@ -9,7 +9,7 @@ from orchestrator.api.cel.library.addresses import ADDRESSES
 from orchestrator.api.cel.library.arithmetic import OPERATORS
 from orchestrator.api.cel.library.authorizer import AUTHORIZATION
 from orchestrator.api.cel.library.conversions import CONVERSIONS
-from orchestrator.api.cel.library.declaring import Overload, function
+from orchestrator.api.cel.library.declaring import Overload, declare_function
 from orchestrator.api.cel.library.formats import FORMAT_FUNCTIONS
 from orchestrator.api.cel.library.lists import LISTS
 from orchestrator.api.cel.library.optionals import OPTIONALS
@@ -21,15 +21,15 @@ from orchestrator.api.cel.library.urls import URLS
 from orchestrator.api.cel.library.versions import VERSIONS
 
 
-def _by_name(*libraries: tuple[Overload, ...]) -> dict[str, tuple[Overload, ...]]:
-    found: dict[str, tuple[Overload, ...]] = {}
+def _group_by_function(*libraries: tuple[Overload, ...]) -> dict[str, tuple[Overload, ...]]:
+    overloads: dict[str, tuple[Overload, ...]] = {}
     for library in libraries:
-        for each in library:
-            found[each.function] = (*found.get(each.function, ()), each)
-    return found
+        for overload in library:
+            overloads[overload.function] = (*overloads.get(overload.function, ()), overload)
+    return overloads
 
 
-FUNCTIONS = _by_name(
+FUNCTIONS = _group_by_function(
     OPERATORS,
     CONVERSIONS,
     OPTIONALS,
@@ -45,9 +45,9 @@ FUNCTIONS = _by_name(
     AUTHORIZATION,
 )
 
-PATCHING = _by_name(
+PATCHING = _group_by_function(
     (
-        function(
+        declare_function(
             "jsonpatch.escapeKey",
             "string_jsonpatch_escapeKey_string",
             "string -> string",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ipaddress import IPv4Address, IPv4Interface, IPv6Address, IPv6Interface, ip_address, ip_interface
 
 from orchestrator.api.cel.errors import EvaluationError
-from orchestrator.api.cel.library.declaring import function, method
+from orchestrator.api.cel.library.declaring import declare_function, declare_method
 from orchestrator.apimachinery.quoting import quote
 
 Address = IPv4Address | IPv6Address
@@ -17,19 +17,21 @@ BROADCAST = IPv4Address("255.255.255.255")
 
 def parse_ip(text: str) -> Address:
     try:
-        found = ip_address(text)
+        address = ip_address(text)
     except ValueError as error:
-        why = f"ParseAddr({quote(text)}): {_reason(text)}"
-        raise EvaluationError(f"IP Address {quote(text)} parse error during conversion from string: {why}") from error
-    if isinstance(found, IPv6Address):
-        if found.scope_id:
+        reason = f"ParseAddr({quote(text)}): {_explain_invalid_ip(text)}"
+        raise EvaluationError(
+            f"IP Address {quote(text)} parse error during conversion from string: {reason}"
+        ) from error
+    if isinstance(address, IPv6Address):
+        if address.scope_id:
             raise EvaluationError(f"IP address {quote(text)} with zone value is not allowed")
-        if found.ipv4_mapped:
+        if address.ipv4_mapped:
             raise EvaluationError(f"IPv4-mapped IPv6 address {quote(text)} is not allowed")
-    return found
+    return address
 
 
-def _reason(text: str) -> str:
+def _explain_invalid_ip(text: str) -> str:
     """Why the text is no address, in the words of Go's package."""
     if "." not in text or ":" in text:
         return "unable to parse IP"
@@ -45,22 +47,22 @@ def _reason(text: str) -> str:
 
 def parse_cidr(text: str) -> Network:
     address, slash, length = text.partition("/")
-    why = ""
+    reason = ""
     if not slash:
-        why = "no '/'"
+        reason = "no '/'"
     elif not length.isdecimal() or not length.isascii() or (len(length) > 1 and length[0] == "0"):
-        why = f"bad bits after slash: {quote(length)}"
+        reason = f"bad bits after slash: {quote(length)}"
     try:
-        if not why:
+        if not reason:
             parse_ip(address)
             return ip_interface(text)
     except ValueError:
-        why = "prefix length out of range"
+        reason = "prefix length out of range"
     except EvaluationError as error:
         if "mapped" in str(error):
             raise EvaluationError(f"{_NETWORK}{error}") from error
-        why = f"ParseAddr({quote(address)}): {_reason(address)}"
-    raise EvaluationError(f"{_NETWORK}{_NETWORK}netip.ParsePrefix({quote(text)}): {why}")
+        reason = f"ParseAddr({quote(address)}): {_explain_invalid_ip(address)}"
+    raise EvaluationError(f"{_NETWORK}{_NETWORK}netip.ParsePrefix({quote(text)}): {reason}")
 
 
 def _is_ip(text: str) -> bool:
@@ -102,24 +104,26 @@ def _contains_cidr(network: Network, other: Network | str) -> bool:
 
 
 ADDRESSES = (
-    function("ip", "string_to_ip", "string -> ip", parse_ip),
-    function("isIP", "is_ip", "string -> bool", _is_ip),
-    function("ip.isCanonical", "ip_is_canonical", "string -> bool", lambda text: str(parse_ip(text)) == text),
-    function("string", "ip_to_string", "ip -> string", str),
-    method("family", "ip_family", "ip -> int", lambda address: address.version),
-    method("isUnspecified", "ip_is_unspecified", "ip -> bool", lambda address: address.is_unspecified),
-    method("isLoopback", "ip_is_loopback", "ip -> bool", lambda address: address.is_loopback),
-    method("isLinkLocalMulticast", "ip_is_link_local_multicast", "ip -> bool", _is_link_local_multicast),
-    method("isLinkLocalUnicast", "ip_is_link_local_unicast", "ip -> bool", lambda address: address.is_link_local),
-    method("isGlobalUnicast", "ip_is_global_unicast", "ip -> bool", _is_global_unicast),
-    function("cidr", "string_to_cidr", "string -> cidr", parse_cidr),
-    function("isCIDR", "is_cidr", "string -> bool", _is_cidr),
-    function("string", "cidr_to_string", "cidr -> string", str),
-    method("containsIP", "cidr_contains_ip_string", "cidr string -> bool", _contains_ip),
-    method("containsIP", "cidr_contains_ip_ip", "cidr ip -> bool", _contains_ip),
-    method("containsCIDR", "cidr_contains_cidr_string", "cidr string -> bool", _contains_cidr),
-    method("containsCIDR", "cidr_contains_cidr", "cidr cidr -> bool", _contains_cidr),
-    method("ip", "cidr_ip", "cidr -> ip", lambda network: network.ip),
-    method("prefixLength", "cidr_prefix_length", "cidr -> int", lambda network: network.network.prefixlen),
-    method("masked", "cidr_masked", "cidr -> cidr", lambda network: ip_interface(network.network)),
+    declare_function("ip", "string_to_ip", "string -> ip", parse_ip),
+    declare_function("isIP", "is_ip", "string -> bool", _is_ip),
+    declare_function("ip.isCanonical", "ip_is_canonical", "string -> bool", lambda text: str(parse_ip(text)) == text),
+    declare_function("string", "ip_to_string", "ip -> string", str),
+    declare_method("family", "ip_family", "ip -> int", lambda address: address.version),
+    declare_method("isUnspecified", "ip_is_unspecified", "ip -> bool", lambda address: address.is_unspecified),
+    declare_method("isLoopback", "ip_is_loopback", "ip -> bool", lambda address: address.is_loopback),
+    declare_method("isLinkLocalMulticast", "ip_is_link_local_multicast", "ip -> bool", _is_link_local_multicast),
+    declare_method(
+        "isLinkLocalUnicast", "ip_is_link_local_unicast", "ip -> bool", lambda address: address.is_link_local
+    ),
+    declare_method("isGlobalUnicast", "ip_is_global_unicast", "ip -> bool", _is_global_unicast),
+    declare_function("cidr", "string_to_cidr", "string -> cidr", parse_cidr),
+    declare_function("isCIDR", "is_cidr", "string -> bool", _is_cidr),
+    declare_function("string", "cidr_to_string", "cidr -> string", str),
+    declare_method("containsIP", "cidr_contains_ip_string", "cidr string -> bool", _contains_ip),
+    declare_method("containsIP", "cidr_contains_ip_ip", "cidr ip -> bool", _contains_ip),
+    declare_method("containsCIDR", "cidr_contains_cidr_string", "cidr string -> bool", _contains_cidr),
+    declare_method("containsCIDR", "cidr_contains_cidr", "cidr cidr -> bool", _contains_cidr),
+    declare_method("ip", "cidr_ip", "cidr -> ip", lambda network: network.ip),
+    declare_method("prefixLength", "cidr_prefix_length", "cidr -> int", lambda network: network.network.prefixlen),
+    declare_method("masked", "cidr_masked", "cidr -> cidr", lambda network: ip_interface(network.network)),
 )

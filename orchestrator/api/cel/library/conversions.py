@@ -7,14 +7,14 @@ from collections.abc import Callable
 from typing import Any
 
 from orchestrator.api.cel.errors import EvaluationError
-from orchestrator.api.cel.library.arithmetic import checked, unsigned
-from orchestrator.api.cel.library.declaring import Overload, function
+from orchestrator.api.cel.library.arithmetic import require_int64, require_uint64
+from orchestrator.api.cel.library.declaring import Overload, declare_function
 from orchestrator.api.cel.library.times import (
-    checked_timestamp,
-    duration_text,
+    format_duration,
+    format_timestamp,
     parse_duration,
     parse_timestamp,
-    timestamp_text,
+    require_timestamp_range,
 )
 from orchestrator.api.cel.types import DURATION, TIMESTAMP
 from orchestrator.api.cel.values import NANO, runtime_type
@@ -25,7 +25,7 @@ _BOOLS = {
 }
 
 
-def double_text(value: float) -> str:
+def format_double(value: float) -> str:
     """The shortest text that gives the same number, with an exponent from 1e+21 on and below 1e-4."""
     if math.isinf(value) or math.isnan(value):
         return "NaN" if math.isnan(value) else "+Inf" if value > 0 else "-Inf"
@@ -44,7 +44,7 @@ def double_text(value: float) -> str:
     return f"{sign}{padded[: power + 1]}" + (f".{padded[power + 1 :]}" if len(padded) > power + 1 else "")
 
 
-def _from_text(parse: Callable[[str], Any], name: str) -> Callable[[str], Any]:
+def _make_string_conversion(parse: Callable[[str], Any], name: str) -> Callable[[str], Any]:
     def convert(text: str) -> Any:
         try:
             return parse(text)
@@ -54,7 +54,7 @@ def _from_text(parse: Callable[[str], Any], name: str) -> Callable[[str], Any]:
     return convert
 
 
-def _number(text: str) -> int:
+def _parse_int64(text: str) -> int:
     if not text.lstrip("+-").isdecimal() or not text.isascii():
         raise ValueError(text)
     value = int(text)
@@ -63,75 +63,86 @@ def _number(text: str) -> int:
     return value
 
 
-def _unsigned_number(text: str) -> int:
+def _parse_uint64(text: str) -> int:
     if not text.isdecimal() or not text.isascii():
         raise ValueError(text)
-    return unsigned(int(text))
+    return require_uint64(int(text))
 
 
-def _double(text: str) -> float:
+def _parse_double(text: str) -> float:
     if text != text.strip() or "_" in text:
         raise ValueError(text)
     return float(text)
 
 
-def _whole(value: float) -> int:
+def _convert_double_to_int(value: float) -> int:
     if math.isnan(value) or not -(2.0**63) < value < 2.0**63:
         raise EvaluationError("integer overflow")
     return int(value)
 
 
-def _whole_unsigned(value: float) -> int:
+def _convert_double_to_uint(value: float) -> int:
     if math.isnan(value) or not 0 <= value < 2.0**64:
         raise EvaluationError("unsigned integer overflow")
-    return unsigned(int(value))
+    return require_uint64(int(value))
 
 
-def _text(value: bytes) -> str:
+def _decode_utf8(value: bytes) -> str:
     try:
         return value.decode()
     except UnicodeDecodeError as error:
         raise EvaluationError("invalid UTF-8 in bytes, cannot convert to string") from error
 
 
-def _same(value: Any) -> Any:
+def _return_unchanged(value: Any) -> Any:
     return value
 
 
 CONVERSIONS: tuple[Overload, ...] = (
-    function("bool", "bool_to_bool", "bool -> bool", _same),
-    function("bool", "string_to_bool", "string -> bool", _from_text(_BOOLS.__getitem__, "bool")),
-    function("bytes", "bytes_to_bytes", "bytes -> bytes", _same),
-    function("bytes", "string_to_bytes", "string -> bytes", str.encode),
-    function("double", "double_to_double", "double -> double", _same),
-    function("double", "int64_to_double", "int -> double", float),
-    function("double", "string_to_double", "string -> double", _from_text(_double, "double")),
-    function("double", "uint64_to_double", "uint -> double", float),
-    function("duration", "duration_to_duration", "duration -> duration", _same),
-    function("duration", "string_to_duration", "string -> duration", _from_text(parse_duration, DURATION.name)),
-    function("dyn", "to_dyn", "A -> dyn", _same),
-    function("int", "int64_to_int64", "int -> int", _same),
-    function("int", "double_to_int64", "double -> int", _whole),
-    function("int", "duration_to_int64", "duration -> int", lambda value: value.nanos),
-    function("int", "string_to_int64", "string -> int", _from_text(_number, "int")),
-    function("int", "timestamp_to_int64", "timestamp -> int", lambda value: value.nanos // NANO),
-    function("int", "uint64_to_int64", "uint -> int", lambda value: checked(int(value))),
-    function("string", "string_to_string", "string -> string", _same),
-    function("string", "bool_to_string", "bool -> string", lambda value: "true" if value else "false"),
-    function("string", "bytes_to_string", "bytes -> string", _text),
-    function("string", "double_to_string", "double -> string", double_text),
-    function("string", "duration_to_string", "duration -> string", duration_text),
-    function("string", "int64_to_string", "int -> string", str),
-    function("string", "timestamp_to_string", "timestamp -> string", timestamp_text),
-    function("string", "uint64_to_string", "uint -> string", str),
-    function("timestamp", "timestamp_to_timestamp", "timestamp -> timestamp", _same),
-    function("timestamp", "int64_to_timestamp", "int -> timestamp", lambda value: checked_timestamp(value * NANO)),
-    function("timestamp", "string_to_timestamp", "string -> timestamp", _from_text(parse_timestamp, TIMESTAMP.name)),
-    function("uint", "uint64_to_uint64", "uint -> uint", _same),
-    function("uint", "double_to_uint64", "double -> uint", _whole_unsigned),
-    function("uint", "int64_to_uint64", "int -> uint", unsigned),
-    function("uint", "string_to_uint64", "string -> uint", _from_text(_unsigned_number, "uint")),
-    function("type", "type", "A -> type(A)", runtime_type),
+    declare_function("bool", "bool_to_bool", "bool -> bool", _return_unchanged),
+    declare_function("bool", "string_to_bool", "string -> bool", _make_string_conversion(_BOOLS.__getitem__, "bool")),
+    declare_function("bytes", "bytes_to_bytes", "bytes -> bytes", _return_unchanged),
+    declare_function("bytes", "string_to_bytes", "string -> bytes", str.encode),
+    declare_function("double", "double_to_double", "double -> double", _return_unchanged),
+    declare_function("double", "int64_to_double", "int -> double", float),
+    declare_function(
+        "double", "string_to_double", "string -> double", _make_string_conversion(_parse_double, "double")
+    ),
+    declare_function("double", "uint64_to_double", "uint -> double", float),
+    declare_function("duration", "duration_to_duration", "duration -> duration", _return_unchanged),
+    declare_function(
+        "duration", "string_to_duration", "string -> duration", _make_string_conversion(parse_duration, DURATION.name)
+    ),
+    declare_function("dyn", "to_dyn", "A -> dyn", _return_unchanged),
+    declare_function("int", "int64_to_int64", "int -> int", _return_unchanged),
+    declare_function("int", "double_to_int64", "double -> int", _convert_double_to_int),
+    declare_function("int", "duration_to_int64", "duration -> int", lambda value: value.nanos),
+    declare_function("int", "string_to_int64", "string -> int", _make_string_conversion(_parse_int64, "int")),
+    declare_function("int", "timestamp_to_int64", "timestamp -> int", lambda value: value.nanos // NANO),
+    declare_function("int", "uint64_to_int64", "uint -> int", lambda value: require_int64(int(value))),
+    declare_function("string", "string_to_string", "string -> string", _return_unchanged),
+    declare_function("string", "bool_to_string", "bool -> string", lambda value: "true" if value else "false"),
+    declare_function("string", "bytes_to_string", "bytes -> string", _decode_utf8),
+    declare_function("string", "double_to_string", "double -> string", format_double),
+    declare_function("string", "duration_to_string", "duration -> string", format_duration),
+    declare_function("string", "int64_to_string", "int -> string", str),
+    declare_function("string", "timestamp_to_string", "timestamp -> string", format_timestamp),
+    declare_function("string", "uint64_to_string", "uint -> string", str),
+    declare_function("timestamp", "timestamp_to_timestamp", "timestamp -> timestamp", _return_unchanged),
+    declare_function(
+        "timestamp", "int64_to_timestamp", "int -> timestamp", lambda value: require_timestamp_range(value * NANO)
+    ),
+    declare_function(
+        "timestamp",
+        "string_to_timestamp",
+        "string -> timestamp",
+        _make_string_conversion(parse_timestamp, TIMESTAMP.name),
+    ),
+    declare_function("uint", "uint64_to_uint64", "uint -> uint", _return_unchanged),
+    declare_function("uint", "double_to_uint64", "double -> uint", _convert_double_to_uint),
+    declare_function("uint", "int64_to_uint64", "int -> uint", require_uint64),
+    declare_function("uint", "string_to_uint64", "string -> uint", _make_string_conversion(_parse_uint64, "uint")),
+    declare_function("type", "type", "A -> type(A)", runtime_type),
 )
-CONVERTING = frozenset(each.function for each in CONVERSIONS)
+CONVERTING = frozenset(overload.function for overload in CONVERSIONS)
 """Functions whose calls with a constant are evaluated once."""

@@ -26,17 +26,19 @@ class Overload(msgspec.Struct, frozen=True, eq=False):
     """Whether the overload's signature has type parameters."""
 
 
-def function(name: str, id: str, signature: str, work: Callable[..., Any], *, member: bool = False) -> Overload:
+def declare_function(
+    name: str, id: str, signature: str, implementation: Callable[..., Any], *, member: bool = False
+) -> Overload:
     """Declares an overload. ``signature`` lists the parameter types, an arrow, and the result type."""
-    given, _, result = signature.rpartition("->")
-    parameters = tuple(map(parse_type, given.split()))
-    made = parse_type(result.strip())
-    generic = any(map(_is_generic, (*parameters, made)))
-    return Overload(name, id, member, parameters, made, work, generic)
+    parameter_text, _, result = signature.rpartition("->")
+    parameters = tuple(map(parse_type, parameter_text.split()))
+    result_type = parse_type(result.strip())
+    generic = any(map(_is_generic, (*parameters, result_type)))
+    return Overload(name, id, member, parameters, result_type, implementation, generic)
 
 
-def method(name: str, id: str, signature: str, work: Callable[..., Any]) -> Overload:
-    return function(name, id, signature, work, member=True)
+def declare_method(name: str, id: str, signature: str, implementation: Callable[..., Any]) -> Overload:
+    return declare_function(name, id, signature, implementation, member=True)
 
 
 def _is_generic(type: Type) -> bool:

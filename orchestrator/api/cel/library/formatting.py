@@ -1,4 +1,4 @@
-"""``'%s and %d'.format([...])``."""
+"""String formatting, as in ``'%s and %d'.format([...])``."""
 
 from __future__ import annotations
 
@@ -10,15 +10,15 @@ from typing import Any
 from orchestrator.api.cel.errors import EvaluationError
 from orchestrator.api.cel.library.conversions import CONVERSIONS
 from orchestrator.api.cel.types import Type
-from orchestrator.api.cel.values import runtime_type, spend, spend_text
+from orchestrator.api.cel.values import count_steps, count_string_steps, runtime_type
 from orchestrator.apimachinery.quoting import quote
 
 MAX_PRECISION = 1000
 _CLAUSE = re.compile(r"%(?:(%)|(?:\.(\d*))?(.?))", re.DOTALL)
 _TO_TEXT: dict[str, Callable[[Any], str]] = {
-    each.parameters[0].kind: each.work for each in CONVERSIONS if each.function == "string"
+    overload.parameters[0].kind: overload.work for overload in CONVERSIONS if overload.function == "string"
 }
-_RAISED = str.maketrans("0123456789-", "⁰¹²³⁴⁵⁶⁷⁸⁹⁻")
+_SUPERSCRIPTS = str.maketrans("0123456789-", "⁰¹²³⁴⁵⁶⁷⁸⁹⁻")
 _ESCAPES = {"\a": "\\a", "\b": "\\b", "\f": "\\f", "\n": "\\n", "\r": "\\r", "\t": "\\t", "\v": "\\v"}
 _INTEGERS = ("int", "uint")
 ACCEPTED = {
@@ -32,7 +32,7 @@ ACCEPTED = {
     "s": (*_TO_TEXT, "null", "list", "map", "type"),
 }
 """For each conversion letter of a format string, such as ``s`` in ``%s``: the kinds of types that it accepts."""
-_WHAT = {
+_CLAUSE_ERRORS = {
     "d": "decimal clause can only be used on integers",
     "f": "fixed-point clause can only be used on doubles",
     "e": "scientific clause can only be used on doubles",
@@ -45,52 +45,52 @@ _WHAT = {
 }
 
 
-def clauses(text: str) -> list[tuple[str, str]]:
+def parse_clauses(text: str) -> list[tuple[str, str]]:
     """The precision and letter of each ``%`` clause in a format string. Raises EvaluationError for an invalid one."""
-    found = []
+    parsed = []
     for clause in _CLAUSE.finditer(text):
         if clause[1]:
             continue
         if clause[3] not in ACCEPTED or not clause[3]:
-            what = f'unrecognized formatting clause "{clause[3]}"' if clause[3] else "unexpected end of string"
-            raise EvaluationError(f"could not parse formatting clause: {what}")
+            message = f'unrecognized formatting clause "{clause[3]}"' if clause[3] else "unexpected end of string"
+            raise EvaluationError(f"could not parse formatting clause: {message}")
         if len(clause[2] or "") > 4 or int(clause[2] or "0") > MAX_PRECISION:
             raise EvaluationError(f"precision {clause[2]} exceeds maximum allowed precision {MAX_PRECISION}")
-        found.append((clause[2] or "", clause[3]))
-    return found
+        parsed.append((clause[2] or "", clause[3]))
+    return parsed
 
 
-def refusal(letter: str, type: Type) -> str:
-    return f"error during formatting: {_WHAT[letter]}, was given {type.name}"
+def describe_clause_mismatch(letter: str, type: Type) -> str:
+    return f"error during formatting: {_CLAUSE_ERRORS[letter]}, was given {type.name}"
 
 
-def formatted(text: str, values: list[Any]) -> str:
-    given = clauses(text)
-    if len(given) > len(values):
+def format_string(text: str, values: list[Any]) -> str:
+    parsed = parse_clauses(text)
+    if len(parsed) > len(values):
         raise EvaluationError(f"index {len(values)} out of range")
-    made: list[str] = []
-    for (precision, letter), value in zip(given, values, strict=False):
-        made.append(_clause(letter, precision, value))
-        spend_text(len(made[-1]))
-    pieces = iter(made)
-    return _CLAUSE.sub(lambda clause: clause[1] or next(pieces), text)
+    rendered: list[str] = []
+    for (precision, letter), value in zip(parsed, values, strict=False):
+        rendered.append(_format_clause(letter, precision, value))
+        count_string_steps(len(rendered[-1]))
+    replacements = iter(rendered)
+    return _CLAUSE.sub(lambda clause: clause[1] or next(replacements), text)
 
 
-def _clause(letter: str, precision: str, value: Any) -> str:
-    found = runtime_type(value)
-    if found.kind not in ACCEPTED[letter]:
-        raise EvaluationError(refusal(letter, found))
+def _format_clause(letter: str, precision: str, value: Any) -> str:
+    value_type = runtime_type(value)
+    if value_type.kind not in ACCEPTED[letter]:
+        raise EvaluationError(describe_clause_mismatch(letter, value_type))
     if letter == "s":
-        return _shown(value, quoted=False)
+        return _format_value(value, quoted=False)
     if letter in "fe":
-        return _double(letter, int(precision or "6"), value)
+        return _format_double_clause(letter, int(precision or "6"), value)
     if letter in "xX" and isinstance(value, (str, bytes)):
-        made = (value.encode() if isinstance(value, str) else value).hex()
-        return made.upper() if letter == "X" else made
+        digits = (value.encode() if isinstance(value, str) else value).hex()
+        return digits.upper() if letter == "X" else digits
     return f"{int(value):{letter}}"
 
 
-def _double(letter: str, precision: int, value: Any) -> str:
+def _format_double_clause(letter: str, precision: int, value: Any) -> str:
     number = float(value)
     if math.isnan(number) or math.isinf(number):
         return "NaN" if math.isnan(number) else "∞" if number > 0 else "-∞"
@@ -98,20 +98,20 @@ def _double(letter: str, precision: int, value: Any) -> str:
         return f"{number:,.{precision}f}"
     digits, _, exponent = f"{number:.{precision}e}".partition("e")
     sign = "-" if exponent[0] == "-" else ""
-    return f"{digits}×10{(sign + exponent[1:]).translate(_RAISED)}"
+    return f"{digits}×10{(sign + exponent[1:]).translate(_SUPERSCRIPTS)}"
 
 
-def _shown(value: Any, *, quoted: bool = True) -> str:
+def _format_value(value: Any, *, quoted: bool = True) -> str:
     """Formats a value as text. ``quoted`` selects the form that it has inside a list or a map."""
     kind = runtime_type(value).kind
     if kind == "null":
         return "null"
     if kind in ("list", "map"):
-        spend(len(value))
+        count_steps(len(value))
     if kind == "list":
-        return f"[{', '.join(map(_shown, value))}]"
+        return f"[{', '.join(map(_format_value, value))}]"
     if kind == "map":
-        return f"{{{', '.join(sorted(f'{_shown(key)}:{_shown(item)}' for key, item in value.items()))}}}"
+        return f"{{{', '.join(sorted(f'{_format_value(key)}:{_format_value(item)}' for key, item in value.items()))}}}"
     if kind == "type":
         return str(value.name)
     if not quoted:
@@ -127,7 +127,7 @@ def _shown(value: Any, *, quoted: bool = True) -> str:
     return _TO_TEXT[kind](value)
 
 
-def quoted(text: str) -> str:
-    """``strings.quote``: the text as a literal."""
-    made = text.replace("\\", "\\\\").replace('"', '\\"')
-    return f'"{"".join(_ESCAPES.get(each, each) for each in made)}"'
+def quote_string(text: str) -> str:
+    """Implements ``strings.quote``: returns the text as a literal."""
+    escaped = text.replace("\\", "\\\\").replace('"', '\\"')
+    return f'"{"".join(_ESCAPES.get(character, character) for character in escaped)}"'

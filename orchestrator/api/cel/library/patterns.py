@@ -11,7 +11,7 @@ from functools import lru_cache
 from typing import Any
 
 from orchestrator.api.cel.errors import EvaluationError
-from orchestrator.api.cel.library.declaring import function, method
+from orchestrator.api.cel.library.declaring import declare_function, declare_method
 
 MAX_COMPILED = 1024
 _REASONS = {
@@ -30,29 +30,29 @@ _ANY_BYTE = re.compile(r"(?<!\\)(\\\\)*\\C")
 
 
 @lru_cache(MAX_COMPILED)
-def compiled(pattern: str) -> Any:
-    """Raises EvaluationError."""
+def compile_regex(pattern: str) -> Any:
+    """Compiles a regular expression, with a cache. Raises EvaluationError."""
     if _ANY_BYTE.search(pattern):
         raise EvaluationError("error parsing regexp: invalid escape sequence: `\\C`")
     try:
         import re2
     except ImportError:  # RE2 has no wheels for this platform
-        return _python(pattern)
+        return _compile_with_python_re(pattern)
     options = re2.Options()
     options.log_errors = False
     try:
         return re2.compile(pattern, options=options)
     except re2.error as error:
-        said = error.args[0] if error.args else ""
-        text = said.decode(errors="replace") if isinstance(said, bytes) else str(said)
-        reason, _, piece = text.partition(": ")
-        raise EvaluationError(f"error parsing regexp: {_REASONS.get(reason, reason)}: `{piece}`") from error
+        detail = error.args[0] if error.args else ""
+        text = detail.decode(errors="replace") if isinstance(detail, bytes) else str(detail)
+        reason, _, fragment = text.partition(": ")
+        raise EvaluationError(f"error parsing regexp: {_REASONS.get(reason, reason)}: `{fragment}`") from error
 
 
 @lru_cache(MAX_COMPILED)
-def matcher(pattern: str) -> Callable[[str], bool]:
-    """Tells whether a text has a match. Raises EvaluationError."""
-    search = compiled(pattern).search
+def make_regex_matcher(pattern: str) -> Callable[[str], bool]:
+    """Returns a function that tells whether a text has a match. Raises EvaluationError."""
+    search = compile_regex(pattern).search
     try:
         import re2
     except ImportError:
@@ -60,43 +60,43 @@ def matcher(pattern: str) -> Callable[[str], bool]:
     options = re2.Options()
     options.log_errors = False
     # An ``re2.Set`` does not compute match positions, which take most of the time of ``search``.
-    alone = re2.Set.SearchSet(options)
-    alone.Add(pattern)
-    alone.Compile()
-    find = alone.Match
+    pattern_set = re2.Set.SearchSet(options)
+    pattern_set.Add(pattern)
+    pattern_set.Compile()
+    find = pattern_set.Match
     return lambda text: find(text) is not None or search(text) is not None  # ``re2.Set`` can run out of memory
 
 
-def _python(pattern: str) -> Any:
+def _compile_with_python_re(pattern: str) -> Any:
     try:
         return re.compile(pattern.replace(r"\z", r"\Z"))
     except re.error as error:
         raise EvaluationError(f"error parsing regexp: {error.msg}: `{pattern}`") from error
 
 
-def matches(text: str, pattern: str) -> bool:
-    return matcher(pattern)(text)
+def matches_regex(text: str, pattern: str) -> bool:
+    return make_regex_matcher(pattern)(text)
 
 
-def find(text: str, pattern: str) -> str:
-    found = compiled(pattern).search(text)
-    return found[0] if found else ""
+def find_first_match(text: str, pattern: str) -> str:
+    match = compile_regex(pattern).search(text)
+    return match[0] if match else ""
 
 
-def find_all(text: str, pattern: str, limit: int = -1) -> list[str]:
-    found: list[str] = []
+def find_all_matches(text: str, pattern: str, limit: int = -1) -> list[str]:
+    results: list[str] = []
     if limit:
-        for each in compiled(pattern).finditer(text):
-            found.append(each[0])
-            if len(found) == limit:
+        for match in compile_regex(pattern).finditer(text):
+            results.append(match[0])
+            if len(results) == limit:
                 break
-    return found
+    return results
 
 
 PATTERNS = (
-    function("matches", "matches", "string string -> bool", matches),
-    method("matches", "matches_string", "string string -> bool", matches),
-    method("find", "string_find_string", "string string -> string", find),
-    method("findAll", "string_find_all_string", "string string -> list(string)", find_all),
-    method("findAll", "string_find_all_string_int", "string string int -> list(string)", find_all),
+    declare_function("matches", "matches", "string string -> bool", matches_regex),
+    declare_method("matches", "matches_string", "string string -> bool", matches_regex),
+    declare_method("find", "string_find_string", "string string -> string", find_first_match),
+    declare_method("findAll", "string_find_all_string", "string string -> list(string)", find_all_matches),
+    declare_method("findAll", "string_find_all_string_int", "string string int -> list(string)", find_all_matches),
 )

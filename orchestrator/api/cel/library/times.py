@@ -10,7 +10,7 @@ from functools import lru_cache, partial
 from zoneinfo import ZoneInfo
 
 from orchestrator.api.cel.errors import EvaluationError
-from orchestrator.api.cel.library.declaring import Overload, method
+from orchestrator.api.cel.library.declaring import Overload, declare_method
 from orchestrator.api.cel.values import NANO, Duration, Timestamp
 from orchestrator.apimachinery.durations import parse_nanoseconds
 
@@ -22,13 +22,13 @@ _TIME = re.compile(
 ).fullmatch
 
 
-def checked_timestamp(nanos: int) -> Timestamp:
+def require_timestamp_range(nanos: int) -> Timestamp:
     if _FIRST <= nanos <= _LAST:
         return Timestamp(nanos)
     raise EvaluationError("timestamp overflow")
 
 
-def checked_duration(nanos: int) -> Duration:
+def require_duration_range(nanos: int) -> Duration:
     if -(2**63) <= nanos < 2**63:
         return Duration(nanos)
     raise EvaluationError("duration overflow")
@@ -36,14 +36,14 @@ def checked_duration(nanos: int) -> Duration:
 
 def parse_timestamp(text: str) -> Timestamp:
     """An RFC 3339 time. Raises ValueError."""
-    found = _TIME(text)
-    if found is None:
+    match = _TIME(text)
+    if match is None:
         raise ValueError(f"expected a time as in RFC 3339, found {text!r}")
-    day, hours, fraction, sign, offset, minutes = found.groups()
-    moment = datetime.fromisoformat(f"{day}T{hours}+00:00")
-    ahead = int(f"{sign}1") * (int(offset) * 60 + int(minutes)) if sign else 0
-    seconds = (moment - _EPOCH) // timedelta(seconds=1) - ahead * 60
-    return Timestamp(seconds * NANO + int((fraction or "0")[:9].ljust(9, "0")), ahead)
+    day, hours, fraction, sign, offset, minutes = match.groups()
+    timestamp = datetime.fromisoformat(f"{day}T{hours}+00:00")
+    offset_minutes = int(f"{sign}1") * (int(offset) * 60 + int(minutes)) if sign else 0
+    seconds = (timestamp - _EPOCH) // timedelta(seconds=1) - offset_minutes * 60
+    return Timestamp(seconds * NANO + int((fraction or "0")[:9].ljust(9, "0")), offset_minutes)
 
 
 def parse_date(text: str) -> Timestamp:
@@ -60,23 +60,23 @@ def parse_duration(text: str) -> Duration:
     raise ValueError(f"expected a duration, found {text!r}")
 
 
-def timestamp_text(time: Timestamp) -> str:
+def format_timestamp(time: Timestamp) -> str:
     seconds, nanos = divmod(time.nanos, NANO)
     fraction = f".{nanos:09}".rstrip("0") if nanos else ""
-    moment = (_EPOCH + timedelta(seconds=seconds, minutes=time.offset)).isoformat()[:19]
+    local_time = (_EPOCH + timedelta(seconds=seconds, minutes=time.offset)).isoformat()[:19]
     hours, minutes = divmod(abs(time.offset), 60)
     zone = f"{'-' if time.offset < 0 else '+'}{hours:02}:{minutes:02}" if time.offset else "Z"
-    return f"{moment}{fraction}{zone}"
+    return f"{local_time}{fraction}{zone}"
 
 
-def duration_text(duration: Duration) -> str:
+def format_duration(duration: Duration) -> str:
     seconds, nanos = divmod(abs(duration.nanos), NANO)
     fraction = f".{nanos:09}".rstrip("0") if nanos else ""
     return f"{'-' if duration.nanos < 0 else ''}{seconds}{fraction}s"
 
 
 @lru_cache(256)
-def _zone(name: str) -> tzinfo:
+def _load_time_zone(name: str) -> tzinfo:
     """The time zone for a name such as ``+02:00``, ``UTC`` or ``Europe/Paris``."""
     if ":" in name:
         hours, _, minutes = name.lstrip("+-").partition(":")
@@ -93,46 +93,50 @@ def _zone(name: str) -> tzinfo:
         raise EvaluationError(f"unknown time zone {name}") from error
 
 
-def _part(read: Callable[[datetime], int], time: Timestamp, zone: str = "") -> int:
-    moment = _EPOCH + timedelta(seconds=time.nanos // NANO)
-    return read(moment.astimezone(_zone(zone)) if zone else moment)
+def _get_timestamp_component(read: Callable[[datetime], int], time: Timestamp, zone: str = "") -> int:
+    timestamp = _EPOCH + timedelta(seconds=time.nanos // NANO)
+    return read(timestamp.astimezone(_load_time_zone(zone)) if zone else timestamp)
 
 
 _PARTS: dict[str, tuple[str, Callable[[datetime], int]]] = {
-    "getFullYear": ("year", lambda moment: moment.year),
-    "getMonth": ("month", lambda moment: moment.month - 1),
-    "getDayOfYear": ("day_of_year", lambda moment: moment.timetuple().tm_yday - 1),
-    "getDayOfMonth": ("day_of_month", lambda moment: moment.day - 1),
-    "getDate": ("day_of_month_1_based", lambda moment: moment.day),
-    "getDayOfWeek": ("day_of_week", lambda moment: moment.isoweekday() % 7),
-    "getHours": ("hours", lambda moment: moment.hour),
-    "getMinutes": ("minutes", lambda moment: moment.minute),
-    "getSeconds": ("seconds", lambda moment: moment.second),
+    "getFullYear": ("year", lambda timestamp: timestamp.year),
+    "getMonth": ("month", lambda timestamp: timestamp.month - 1),
+    "getDayOfYear": ("day_of_year", lambda timestamp: timestamp.timetuple().tm_yday - 1),
+    "getDayOfMonth": ("day_of_month", lambda timestamp: timestamp.day - 1),
+    "getDate": ("day_of_month_1_based", lambda timestamp: timestamp.day),
+    "getDayOfWeek": ("day_of_week", lambda timestamp: timestamp.isoweekday() % 7),
+    "getHours": ("hours", lambda timestamp: timestamp.hour),
+    "getMinutes": ("minutes", lambda timestamp: timestamp.minute),
+    "getSeconds": ("seconds", lambda timestamp: timestamp.second),
 }
 
 
-def _milliseconds(time: Timestamp, zone: str = "") -> int:
+def _get_milliseconds(time: Timestamp, zone: str = "") -> int:
     return time.nanos % NANO // 10**6
 
 
-def _whole(unit: int, duration: Duration) -> int:
+def _count_whole_units(unit: int, duration: Duration) -> int:
     """The duration in whole units, rounded towards zero."""
-    found = abs(duration.nanos) // unit
-    return -found if duration.nanos < 0 else found
+    units = abs(duration.nanos) // unit
+    return -units if duration.nanos < 0 else units
 
 
-def _getters() -> list[Overload]:
-    found = []
-    works: dict[str, tuple[str, Callable[..., int]]] = {
-        name: (id, partial(_part, read)) for name, (id, read) in _PARTS.items()
+def _declare_getters() -> list[Overload]:
+    overloads = []
+    getters: dict[str, tuple[str, Callable[..., int]]] = {
+        name: (id, partial(_get_timestamp_component, read)) for name, (id, read) in _PARTS.items()
     }
-    works["getMilliseconds"] = "milliseconds", _milliseconds
-    for name, (id, work) in works.items():
-        found.append(method(name, f"timestamp_to_{id}", "timestamp -> int", work))
-        found.append(method(name, f"timestamp_to_{id}_with_tz", "timestamp string -> int", work))
+    getters["getMilliseconds"] = "milliseconds", _get_milliseconds
+    for name, (id, getter) in getters.items():
+        overloads.append(declare_method(name, f"timestamp_to_{id}", "timestamp -> int", getter))
+        overloads.append(declare_method(name, f"timestamp_to_{id}_with_tz", "timestamp string -> int", getter))
     for name, unit in (("Hours", 3600 * NANO), ("Minutes", 60 * NANO), ("Seconds", NANO), ("Milliseconds", 10**6)):
-        found.append(method(f"get{name}", f"duration_to_{name.lower()}", "duration -> int", partial(_whole, unit)))
-    return found
+        overloads.append(
+            declare_method(
+                f"get{name}", f"duration_to_{name.lower()}", "duration -> int", partial(_count_whole_units, unit)
+            )
+        )
+    return overloads
 
 
-TIMES = tuple(_getters())
+TIMES = tuple(_declare_getters())

@@ -7,7 +7,7 @@ from urllib.parse import SplitResult, parse_qs, quote, urlsplit
 import msgspec
 
 from orchestrator.api.cel.errors import EvaluationError
-from orchestrator.api.cel.library.declaring import function, method
+from orchestrator.api.cel.library.declaring import declare_function, declare_method
 from orchestrator.api.cel.types import URL
 from orchestrator.api.cel.values import TYPES
 
@@ -27,11 +27,11 @@ class Url(msgspec.Struct, frozen=True):
 TYPES[Url] = URL
 
 
-def split(text: str) -> SplitResult:
-    """An absolute URI or an absolute path. Raises ValueError."""
+def split_request_uri(text: str) -> SplitResult:
+    """Splits an absolute URI or an absolute path. Raises ValueError."""
     if not text:
         raise ValueError('parse "": empty url')
-    if any(mark < " " or mark == "\x7f" for mark in text):
+    if any(character < " " or character == "\x7f" for character in text):
         raise ValueError(f'parse "{text}": net/url: invalid control character in URL')
     parts = urlsplit(text)
     _ = parts.port
@@ -42,39 +42,41 @@ def split(text: str) -> SplitResult:
 
 def _is_url(text: str) -> bool:
     try:
-        split(text)
+        split_request_uri(text)
     except ValueError:
         return False
     return True
 
 
-def _parse(text: str) -> Url:
+def _parse_url(text: str) -> Url:
     try:
-        split(text)
+        split_request_uri(text)
     except ValueError as error:
         raise EvaluationError(f"URL parse error during conversion from string: {error}") from error
     return Url(text)
 
 
-def _host_name(url: Url) -> str:
+def _get_hostname(url: Url) -> str:
     host = url.host
     return host[1:].partition("]")[0] if host.startswith("[") else host.partition(":")[0]
 
 
 URLS = (
-    function("isURL", "is_url_string", "string -> bool", _is_url),
-    function("url", "string_to_url", "string -> url", _parse),
-    method("getScheme", "url_get_scheme", "url -> string", lambda url: url.parts.scheme),
-    method("getHost", "url_get_host", "url -> string", lambda url: url.host),
-    method("getHostname", "url_get_hostname", "url -> string", _host_name),
-    method("getPort", "url_get_port", "url -> string", lambda url: url.host.rpartition("]")[2].partition(":")[2]),
-    method(
+    declare_function("isURL", "is_url_string", "string -> bool", _is_url),
+    declare_function("url", "string_to_url", "string -> url", _parse_url),
+    declare_method("getScheme", "url_get_scheme", "url -> string", lambda url: url.parts.scheme),
+    declare_method("getHost", "url_get_host", "url -> string", lambda url: url.host),
+    declare_method("getHostname", "url_get_hostname", "url -> string", _get_hostname),
+    declare_method(
+        "getPort", "url_get_port", "url -> string", lambda url: url.host.rpartition("]")[2].partition(":")[2]
+    ),
+    declare_method(
         "getEscapedPath",
         "url_get_escaped_path",
         "url -> string",
         lambda url: quote(url.parts.path, safe="/%:@!$&'()*+,;=~-._"),
     ),
-    method(
+    declare_method(
         "getQuery",
         "url_get_query",
         "url -> map(string,list(string))",

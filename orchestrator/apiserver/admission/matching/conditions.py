@@ -4,25 +4,27 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from orchestrator.api.admission_cel import activation
-from orchestrator.api.admission_terms import BOOL, MATCH_BUDGET, Decide, OutOfBudget, Scope
+from orchestrator.api.admission_cel import create_activation
+from orchestrator.api.admission_terms import BOOL, MATCH_BUDGET, AccessDecider, OutOfBudget, PolicyScope
 from orchestrator.apimachinery.encoded import Object
 
 
-def meets(conditions: Iterable[str], values: Object, decide: Decide, scope: Scope | None = None) -> tuple[bool, str]:
+def evaluate_match_conditions(
+    conditions: Iterable[str], values: Object, decide: AccessDecider, scope: PolicyScope | None = None
+) -> tuple[bool, str]:
     """Returns whether all expressions are true, and an error text if none is false but some cannot be evaluated."""
-    problems = []
+    errors = []
     evaluation = None
     for text in conditions:
         if evaluation is None:
-            evaluation = activation(scope, values, decide)
-            evaluation.left = MATCH_BUDGET
+            evaluation = create_activation(scope, values, decide)
+            evaluation.remaining_budget = MATCH_BUDGET
         try:
-            holds, problem = evaluation.evaluate(text, BOOL)
+            holds, message = evaluation.evaluate(text, BOOL)
         except OutOfBudget as error:
             return False, str(error)
-        if problem:
-            problems.append(problem)
+        if message:
+            errors.append(message)
         elif holds is not True:
             return False, ""
-    return not problems, problems[0] if len(problems) == 1 else f"[{', '.join(problems)}]" if problems else ""
+    return not errors, errors[0] if len(errors) == 1 else f"[{', '.join(errors)}]" if errors else ""

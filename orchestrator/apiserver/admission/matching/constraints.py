@@ -9,8 +9,8 @@ import msgspec
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import EVERYTHING, Selector
-from orchestrator.apiserver.admission.matching.rules import Rule, coverings
-from orchestrator.apiserver.admission.matching.selectors import selector_of
+from orchestrator.apiserver.admission.matching.rules import AdmissionRule, iter_covering_rules
+from orchestrator.apiserver.admission.matching.selectors import parse_selector_or_everything
 
 
 class Coverage(msgspec.Struct, frozen=True, eq=False):
@@ -23,42 +23,44 @@ class Coverage(msgspec.Struct, frozen=True, eq=False):
     namespaces: Selector = EVERYTHING
     objects: Selector = EVERYTHING
 
-    def resource(self, name: str) -> Resource | None:
+    def match_resource(self, name: str) -> Resource | None:
         """The resource that the policy matches for the object with this name; None if the object is not covered."""
         if name in self.excluded:
             return None
         return next((resource for names, resource in self.resources if not names or name in names), None)
 
 
-class Constraints(msgspec.Struct, frozen=True, eq=False):
-    rules: tuple[Rule, ...]
-    excluded: tuple[Rule, ...]
+class MatchConstraints(msgspec.Struct, frozen=True, eq=False):
+    rules: tuple[AdmissionRule, ...]
+    excluded: tuple[AdmissionRule, ...]
     exact: bool
     namespaces: Selector
     objects: Selector
 
     @classmethod
-    def of(cls, given: Object | None) -> Constraints:
-        given = given or {}
+    def from_object(cls, match_resources: Object | None) -> MatchConstraints:
+        match_resources = match_resources or {}
         return cls(
-            tuple(map(Rule.of, given.get("resourceRules") or ())),
-            tuple(map(Rule.of, given.get("excludeResourceRules") or ())),
-            given.get("matchPolicy") == "Exact",
-            selector_of(given.get("namespaceSelector")),
-            selector_of(given.get("objectSelector")),
+            tuple(map(AdmissionRule.from_object, match_resources.get("resourceRules") or ())),
+            tuple(map(AdmissionRule.from_object, match_resources.get("excludeResourceRules") or ())),
+            match_resources.get("matchPolicy") == "Exact",
+            parse_selector_or_everything(match_resources.get("namespaceSelector")),
+            parse_selector_or_everything(match_resources.get("objectSelector")),
         )
 
-    def narrowed(
+    def compute_coverage(
         self, operation: str, resource: Resource, equivalents: Sequence[Resource], subresource: str
     ) -> Coverage | None:
         """The ``Coverage`` of one kind of request; None if no request of this kind is covered."""
         others = () if self.exact else equivalents
-        excluded = [rule.names for rule, _ in coverings(self.excluded, operation, resource, others, subresource)]
+        excluded = [
+            rule.names for rule, _ in iter_covering_rules(self.excluded, operation, resource, others, subresource)
+        ]
         if not all(excluded):
             return None
-        found: tuple[tuple[frozenset[str], Resource], ...] = ((frozenset(), resource),)
+        resources: tuple[tuple[frozenset[str], Resource], ...] = ((frozenset(), resource),)
         if self.rules:
-            covered = coverings(self.rules, operation, resource, others, subresource)
-            found = tuple((rule.names, known) for rule, known in covered)
-        names = frozenset(name for each in excluded for name in each)
-        return Coverage(found, names, self.namespaces, self.objects) if found else None
+            covered = iter_covering_rules(self.rules, operation, resource, others, subresource)
+            resources = tuple((rule.names, matched) for rule, matched in covered)
+        names = frozenset(name for rule_names in excluded for name in rule_names)
+        return Coverage(resources, names, self.namespaces, self.objects) if resources else None

@@ -6,11 +6,11 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import Generic, TypeVar
 
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.admission.matching.rules import equivalents_of
-from orchestrator.apiserver.mirror import Mirror
+from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.writes.write import Operation
 
 GROUP = "admissionregistration.k8s.io"
@@ -30,7 +30,7 @@ class CoverageIndex(ABC, Generic[PhaseT, EntryT, MatchT]):
     covered requests may have changed.
     """
 
-    def __init__(self, mirror: Mirror, kinds: Catalog, on_change: Callable[[], None]) -> None:
+    def __init__(self, mirror: ObjectMirror, kinds: ResourceCatalog, on_change: Callable[[], None]) -> None:
         self._mirror = mirror
         self._kinds = kinds
         self._on_change = on_change

@@ -9,7 +9,7 @@ import msgspec
 from orchestrator.apimachinery.encoded import Object
 
 
-class Invoked(msgspec.Struct):
+class ReinvocationState(msgspec.Struct):
     """The webhooks, or the policies, with ``reinvocationPolicy: IfNeeded`` that have run."""
 
     unchanged: set[Hashable] = msgspec.field(default_factory=set)
@@ -19,11 +19,11 @@ class Invoked(msgspec.Struct):
     last: Object | None = None
     """A copy of the object after the first pass through all the webhooks, or all the policies."""
 
-    def changed(self) -> None:
+    def mark_object_changed(self) -> None:
         self.due |= self.unchanged
         self.unchanged = set()
 
-    def compare(self, obj: Object | None) -> None:
+    def detect_changes(self, obj: Object | None) -> None:
         """Mark the webhooks or policies as due if other plugins have changed the object since the first pass."""
         if self.unchanged and self.last != obj:
-            self.changed()
+            self.mark_object_changed()

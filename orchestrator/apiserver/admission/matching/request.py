@@ -1,4 +1,4 @@
-"""What webhooks and policies are told about a request: an ``AdmissionRequest`` without its uid and objects. Pure."""
+"""The description of a request for webhooks and policies: an ``AdmissionRequest`` without its uid and objects. Pure."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ def namespace_of(write: Write) -> str:
     return call.name if is_namespace(write.resource) else call.namespace
 
 
-def old_of(write: Write) -> Object | None:
+def old_object_of(write: Write) -> Object | None:
     """The old object that admission sees. None for a CREATE, also of a Binding, although the pod exists."""
     return None if operation_of(write) is Operation.CREATE else write.old
 
 
-def is_admitted(write: Write) -> bool:
+def skips_admission(write: Write) -> bool:
     """Whether a delete skips admission, because the object does not exist or its eviction was already admitted."""
     return write.action.operation is Operation.DELETE and (write.old is None or write.action is EVICTED)
 
@@ -46,60 +46,60 @@ def name_of(write: Write) -> str:
     return write.call.name or ((write.new or {}).get("metadata") or {}).get("name") or ""
 
 
-def describe(write: Write, resource: Resource) -> Object:
+def build_admission_request(write: Write, resource: Resource) -> Object:
     """The ``AdmissionRequest`` of a write. ``resource`` is the resource that the webhook's or policy's rule matched."""
     call = write.call
-    made: Object = {
-        "kind": _kind(resource, call.subresource),
-        "resource": _resource(resource),
-        "requestKind": _kind(write.resource, call.subresource),
-        "requestResource": _resource(write.resource),
+    request: Object = {
+        "kind": _build_group_version_kind(resource, call.subresource),
+        "resource": _build_group_version_resource(resource),
+        "requestKind": _build_group_version_kind(write.resource, call.subresource),
+        "requestResource": _build_group_version_resource(write.resource),
         "name": name_of(write),
         "namespace": namespace_of(write),
         "operation": operation_of(write).value,
-        "userInfo": _user(write),
+        "userInfo": _build_user_info(write),
         "dryRun": call.options.dry_run,
-        "options": options_of(operation_of(write), call.options),
+        "options": build_admission_options(operation_of(write), call.options),
     }
     if call.subresource:
-        made["subResource"] = made["requestSubResource"] = call.subresource
-    return {key: value for key, value in made.items() if value != ""}
+        request["subResource"] = request["requestSubResource"] = call.subresource
+    return {key: value for key, value in request.items() if value != ""}
 
 
-def _kind(resource: Resource, subresource: str) -> Object:
+def _build_group_version_kind(resource: Resource, subresource: str) -> Object:
     group, version, kind = kind_of(resource, subresource)
     return {"group": group, "version": version, "kind": kind}
 
 
-def _resource(resource: Resource) -> Object:
+def _build_group_version_resource(resource: Resource) -> Object:
     return {"group": resource.group, "version": resource.version, "resource": resource.plural}
 
 
-def _user(write: Write) -> Object:
-    who = write.call.identity
-    made: Object = {"username": who.user, "groups": list(who.groups)}
-    if who.uid:
-        made["uid"] = who.uid
-    if who.extra:
-        made["extra"] = who.extra
-    return made
+def _build_user_info(write: Write) -> Object:
+    identity = write.call.identity
+    user_info: Object = {"username": identity.user, "groups": list(identity.groups)}
+    if identity.uid:
+        user_info["uid"] = identity.uid
+    if identity.extra:
+        user_info["extra"] = identity.extra
+    return user_info
 
 
-def options_of(operation: Operation, options: Options) -> Object | None:
+def build_admission_options(operation: Operation, options: Options) -> Object | None:
     """The options of the operation; None for CONNECT."""
     kind = KINDS.get(operation)
     if kind is None:
         return None
-    made: Object = {"kind": kind, "apiVersion": "meta.k8s.io/v1"}
+    result: Object = {"kind": kind, "apiVersion": "meta.k8s.io/v1"}
     if options.dry_run:
-        made["dryRun"] = ["All"]
+        result["dryRun"] = ["All"]
     if operation is not Operation.DELETE:
         named = {"fieldManager": options.field_manager, "fieldValidation": options.field_validation}
-        return made | {key: value for key, value in named.items() if value}
+        return result | {key: value for key, value in named.items() if value}
     if options.grace_period_seconds is not None:
-        made["gracePeriodSeconds"] = options.grace_period_seconds
+        result["gracePeriodSeconds"] = options.grace_period_seconds
     if options.propagation_policy:
-        made["propagationPolicy"] = options.propagation_policy
+        result["propagationPolicy"] = options.propagation_policy
     conditions = {"uid": options.precondition_uid, "resourceVersion": options.precondition_resource_version}
     conditions = {key: value for key, value in conditions.items() if value}
-    return made | ({"preconditions": conditions} if conditions else {})
+    return result | ({"preconditions": conditions} if conditions else {})

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Iterator
 
 import msgspec
 
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.keys import resource_prefix
@@ -23,7 +23,7 @@ REVIEWS = {
 """No webhook or policy sees these resources. They hold tokens, and kubelets and aggregated servers need them."""
 
 
-class Rule(msgspec.Struct, frozen=True):
+class AdmissionRule(msgspec.Struct, frozen=True):
     """A ``RuleWithOperations`` of a webhook, or a ``NamedRuleWithOperations`` of a policy."""
 
     operations: frozenset[str]
@@ -36,54 +36,66 @@ class Rule(msgspec.Struct, frozen=True):
     """The names of the objects that the rule covers; empty means all names."""
 
     @classmethod
-    def of(cls, rule: Object) -> Rule:
+    def from_object(cls, rule: Object) -> AdmissionRule:
         resources = [name.partition("/") for name in rule.get("resources") or ()]
         return cls(
             frozenset(rule.get("operations") or ()),
             frozenset(rule.get("apiGroups") or ()),
             frozenset(rule.get("apiVersions") or ()),
-            tuple((name, below) for name, _, below in resources),
+            tuple((name, subresource) for name, _, subresource in resources),
             rule.get("scope") or ANY,
             frozenset(rule.get("resourceNames") or ()),
         )
 
     def covers(self, operation: str, resource: Resource, subresource: str) -> bool:
         return (
-            _has(self.operations, operation)
-            and _has(self.groups, resource.group)
-            and _has(self.versions, resource.version)
+            _includes_name(self.operations, operation)
+            and _includes_name(self.groups, resource.group)
+            and _includes_name(self.versions, resource.version)
             and self.scope in (ANY, "Namespaced" if resource.namespaced else "Cluster")
             and any(name in (ANY, resource.plural) and sub in (ANY, subresource) for name, sub in self.resources)
         )
 
 
-def _has(names: Collection[str], name: str) -> bool:
+def _includes_name(names: Collection[str], name: str) -> bool:
     return name in names or ANY in names
 
 
-def coverings(
-    rules: Iterable[Rule], operation: str, resource: Resource, equivalents: Iterable[Resource], subresource: str
-) -> Iterator[tuple[Rule, Resource]]:
+def iter_covering_rules(
+    rules: Iterable[AdmissionRule],
+    operation: str,
+    resource: Resource,
+    equivalents: Iterable[Resource],
+    subresource: str,
+) -> Iterator[tuple[AdmissionRule, Resource]]:
     """The rules that cover a request, each with the resource that it matches: the requested one, or an equivalent
     one."""
     rules, others = tuple(rules), tuple(equivalents)
     yield from ((rule, resource) for rule in rules if rule.covers(operation, resource, subresource))
-    yield from ((rule, each) for rule in rules for each in others if rule.covers(operation, each, subresource))
+    yield from (
+        (rule, equivalent) for rule in rules for equivalent in others if rule.covers(operation, equivalent, subresource)
+    )
 
 
-def covered(
-    rules: Iterable[Rule], operation: str, resource: Resource, equivalents: Iterable[Resource], subresource: str
+def find_matched_resource(
+    rules: Iterable[AdmissionRule],
+    operation: str,
+    resource: Resource,
+    equivalents: Iterable[Resource],
+    subresource: str,
 ) -> Resource | None:
     """The resource (requested or equivalent) that a webhook's rules match; None if no rule covers the request."""
-    return next((known for _, known in coverings(rules, operation, resource, equivalents, subresource)), None)
+    return next(
+        (matched for _, matched in iter_covering_rules(rules, operation, resource, equivalents, subresource)), None
+    )
 
 
-def equivalents_of(kinds: Catalog, resource: Resource) -> tuple[Resource, ...]:
+def equivalents_of(kinds: ResourceCatalog, resource: Resource) -> tuple[Resource, ...]:
     """The other resources that serve the same stored objects: versions, and Events of both groups."""
     prefix = resource_prefix(resource.group, resource.plural)
     return tuple(
-        each
-        for each in kinds.resources
-        if resource_prefix(each.group, each.plural) == prefix
-        and (each.group, each.version) != (resource.group, resource.version)
+        candidate
+        for candidate in kinds.resources
+        if resource_prefix(candidate.group, candidate.plural) == prefix
+        and (candidate.group, candidate.version) != (resource.group, resource.version)
     )

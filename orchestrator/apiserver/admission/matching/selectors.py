@@ -6,16 +6,16 @@ from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import EVERYTHING, Selector, SelectorError, from_label_selector
-from orchestrator.apiserver.admission.matching.request import is_namespace, namespace_of, old_of
+from orchestrator.apiserver.admission.matching.request import is_namespace, namespace_of, old_object_of
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.mirror import Mirror
+from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.writes.write import Write
 
 NAMESPACE_NAME = "kubernetes.io/metadata.name"
 """The label that every namespace has."""
 
 
-def selector_of(selector: Object | None) -> Selector:
+def parse_selector_or_everything(selector: Object | None) -> Selector:
     """Parses a selector. An invalid one matches everything: selecting too many requests is safer than too few."""
     try:
         return from_label_selector(selector or {})
@@ -23,13 +23,13 @@ def selector_of(selector: Object | None) -> Selector:
         return EVERYTHING
 
 
-def selects(mirror: Mirror, write: Write, namespaces: Selector, objects: Selector) -> bool:
-    return (namespaces.empty or _in_namespace(mirror, write, namespaces)) and (
-        objects.empty or any(_matches(objects, obj) for obj in (write.new, old_of(write)))
+def matches_selectors(mirror: ObjectMirror, write: Write, namespaces: Selector, objects: Selector) -> bool:
+    return (namespaces.empty or _matches_namespace_selector(mirror, write, namespaces)) and (
+        objects.empty or any(_matches_object_labels(objects, obj) for obj in (write.new, old_object_of(write)))
     )
 
 
-def _in_namespace(mirror: Mirror, write: Write, selector: Selector) -> bool:
+def _matches_namespace_selector(mirror: ObjectMirror, write: Write, selector: Selector) -> bool:
     """Whether the namespace selector matches. It matches all cluster-scoped objects except Namespaces, whose own labels
     are tested."""
     name = namespace_of(write)
@@ -43,5 +43,5 @@ def _in_namespace(mirror: Mirror, write: Write, selector: Selector) -> bool:
     return selector.matches(metadata.get("labels"))
 
 
-def _matches(selector: Selector, obj: Any) -> bool:
+def _matches_object_labels(selector: Selector, obj: Any) -> bool:
     return obj is not None and "metadata" in obj and selector.matches(obj["metadata"].get("labels"))

@@ -7,16 +7,16 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.api.check import check
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.check import check_and_prune
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors, json_patch
-from orchestrator.apimachinery.copying import deep
+from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.objects import rules_of
 from orchestrator.apiserver.special.scale import scale_of
-from orchestrator.apiserver.versions import form_of
+from orchestrator.apiserver.versions import get_conversion
 
 Kind = tuple[str, str, str]
 """Group, version and kind."""
@@ -24,63 +24,67 @@ Kind = tuple[str, str, str]
 
 def kind_of(resource: Resource, subresource: str) -> Kind:
     """The kind of the object in the body of a request for the resource or its subresource."""
-    below = resource.subresources.get(subresource)
-    if below is None or below.kind == resource.kind:
+    subresource_info = resource.subresources.get(subresource)
+    if subresource_info is None or subresource_info.kind == resource.kind:
         return resource.group, resource.version, resource.kind
-    return below.group, below.version, below.kind
+    return subresource_info.group, subresource_info.version, subresource_info.kind
 
 
-def seen_as(kinds: Catalog, obj: Object | None, resource: Resource, subresource: str) -> Object | None:
-    """``obj`` as a request for ``resource`` would show it. ``obj`` itself is not changed."""
+def view_as_resource(kinds: ResourceCatalog, obj: Object | None, resource: Resource, subresource: str) -> Object | None:
+    """Returns ``obj`` as a request for ``resource`` would show it. ``obj`` itself is not changed."""
     if obj is None:
         return None
     if subresource == "scale" and obj.get("kind") != "Scale":
         return scale_of(obj, resource.scale if isinstance(resource, CustomResource) else None)
-    return in_version(kinds, obj, resource)
+    return convert_to_version(kinds, obj, resource)
 
 
-def in_version(kinds: Catalog, obj: Object, resource: Resource) -> Object:
-    """``obj`` in the version of ``resource``. Objects of other kinds, such as a Binding, stay as they are."""
-    found = obj.get("apiVersion", "")
-    if found == resource.api_version or obj.get("kind") != resource.kind:
+def convert_to_version(kinds: ResourceCatalog, obj: Object, resource: Resource) -> Object:
+    """Converts ``obj`` to the version of ``resource``. Objects of other kinds, such as a Binding, stay as they are."""
+    api_version = obj.get("apiVersion", "")
+    if api_version == resource.api_version or obj.get("kind") != resource.kind:
         return obj
-    made: Object = deep(obj)
+    converted: Object = deep_copy(obj)
     if isinstance(resource, CustomResource):
-        return resource.read(made)
-    group, _, version = found.rpartition("/")
+        return resource.read(converted)
+    group, _, version = api_version.rpartition("/")
     source = kinds.resource(group, version, resource.plural)
-    form = None if source is None else form_of(source)
-    if form is not None:
-        made = form.write(made)
-    form = form_of(resource)
-    return made if form is None else form.read(made)
+    conversion = None if source is None else get_conversion(source)
+    if conversion is not None:
+        converted = conversion.write(converted)
+    conversion = get_conversion(resource)
+    return converted if conversion is None else conversion.read(converted)
 
 
-def patched(kinds: Catalog, obj: Object, patch: Any, resource: Resource, subresource: str) -> Object:
+def apply_admission_patch(
+    kinds: ResourceCatalog, obj: Object, patch: Any, resource: Resource, subresource: str
+) -> Object:
     """The object after a JSON patch. Raises InternalError if the patch does not fit it."""
     try:
-        found = json_patch.apply(obj, patch)
+        result = json_patch.apply(obj, patch)
     except json_patch.PatchError as error:
         raise errors.internal(str(error)) from error
-    if not isinstance(found, dict):
+    if not isinstance(result, dict):
         kind = kind_of(resource, subresource)[2]
         raise errors.internal(f"expected an object of kind {kind} after the patch, found none")
-    return settled(kinds, obj, found, resource, subresource)
+    return normalize_mutated_object(kinds, obj, result, resource, subresource)
 
 
-def settled(kinds: Catalog, obj: Object, made: Object, resource: Resource, subresource: str) -> Object:
-    """Type-checks, prunes and defaults ``made``, the result of mutating ``obj`` by a webhook or a policy.
+def normalize_mutated_object(
+    kinds: ResourceCatalog, obj: Object, mutated: Object, resource: Resource, subresource: str
+) -> Object:
+    """Type-checks, prunes and defaults ``mutated``, the result of mutating ``obj`` by a webhook or a policy.
 
     Raises InternalError.
     """
     kind = kind_of(resource, subresource)
     if kinds.has_type(*kind):
-        result = check(made, kinds.type(*kind))
+        result = check_and_prune(mutated, kinds.type(*kind))
         if result.errors:
             raise errors.internal(result.errors[0])
-        made = deep(result.obj)
-    made |= {name: obj[name] for name in ("apiVersion", "kind") if name in obj}
+        mutated = deep_copy(result.obj)
+    mutated |= {name: obj[name] for name in ("apiVersion", "kind") if name in obj}
     if kind[2] == resource.kind:
-        made.setdefault("metadata", {})
-        rules_of(resource).default(made)
-    return made
+        mutated.setdefault("metadata", {})
+        rules_of(resource).default(mutated)
+    return mutated

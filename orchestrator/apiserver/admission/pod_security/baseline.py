@@ -7,18 +7,18 @@ from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.admission.pod_security.violation import (
     Violation,
     containers_of,
-    listed,
-    named,
-    plural,
-    security,
-    setters,
-    using,
+    describe_offenders,
+    format_container_names,
+    format_usage,
+    join_quoted,
+    pluralize,
+    security_context_of,
 )
 
 _APP_ARMOR = "container.apparmor.security.beta.kubernetes.io/"
 
 
-def app_armor(metadata: Object, spec: Object) -> Violation | None:
+def check_app_armor(metadata: Object, spec: Object) -> Violation | None:
     values: set[str] = set()
 
     def is_bad(context: Object) -> bool:
@@ -28,19 +28,19 @@ def app_armor(metadata: Object, spec: Object) -> Violation | None:
         values.add(profile.get("type") or "")
         return True
 
-    who = setters(spec, is_bad)
+    offenders = describe_offenders(spec, is_bad)
     annotations = sorted(
         f"{key}={quote(value)}"
         for key, value in (metadata.get("annotations") or {}).items()
         if key.startswith(_APP_ARMOR) and value not in ("", "runtime/default") and not value.startswith("localhost/")
     )
     if annotations:
-        who = " and ".join(filter(None, (who, plural("annotation", annotations))))
-    if not who:
+        offenders = " and ".join(filter(None, (offenders, pluralize("annotation", annotations))))
+    if not offenders:
         return None
     bad = [*sorted(values), *annotations]
-    detail = f"{who} must not set AppArmor profile type to {listed(bad)}"
-    return Violation(plural("forbidden AppArmor profile", bad), detail)
+    detail = f"{offenders} must not set AppArmor profile type to {join_quoted(bad)}"
+    return Violation(pluralize("forbidden AppArmor profile", bad), detail)
 
 
 _DEFAULT_CAPABILITIES = frozenset(
@@ -62,35 +62,35 @@ _DEFAULT_CAPABILITIES = frozenset(
 )
 
 
-def _added(container: Object, allowed: frozenset[str]) -> set[str]:
+def _find_extra_capabilities(container: Object, allowed: frozenset[str]) -> set[str]:
     """The capabilities that a container adds beyond the ``allowed`` ones."""
-    return set((security(container).get("capabilities") or {}).get("add") or ()) - allowed
+    return set((security_context_of(container).get("capabilities") or {}).get("add") or ()) - allowed
 
 
-def adding(spec: Object, allowed: frozenset[str]) -> str:
-    bad = [container for container in containers_of(spec) if _added(container, allowed)]
+def describe_extra_capabilities(spec: Object, allowed: frozenset[str]) -> str:
+    bad = [container for container in containers_of(spec) if _find_extra_capabilities(container, allowed)]
     if not bad:
         return ""
-    names = sorted(set().union(*(_added(container, allowed) for container in bad)))
-    return f"{named(bad)} must not include {listed(names)} in securityContext.capabilities.add"
+    names = sorted(set().union(*(_find_extra_capabilities(container, allowed) for container in bad)))
+    return f"{format_container_names(bad)} must not include {join_quoted(names)} in securityContext.capabilities.add"
 
 
-def capabilities(metadata: Object, spec: Object) -> Violation | None:
-    detail = adding(spec, _DEFAULT_CAPABILITIES)
+def check_capabilities(metadata: Object, spec: Object) -> Violation | None:
+    detail = describe_extra_capabilities(spec, _DEFAULT_CAPABILITIES)
     return Violation("non-default capabilities", detail) if detail else None
 
 
-def host_namespaces(metadata: Object, spec: Object) -> Violation | None:
+def check_host_namespaces(metadata: Object, spec: Object) -> Violation | None:
     shared = [f"{field}=true" for field in ("hostNetwork", "hostPID", "hostIPC") if spec.get(field)]
     return Violation("host namespaces", ", ".join(shared)) if shared else None
 
 
-def host_path_volumes(metadata: Object, spec: Object) -> Violation | None:
+def check_host_path_volumes(metadata: Object, spec: Object) -> Violation | None:
     bad = [volume["name"] for volume in spec.get("volumes") or () if volume.get("hostPath") is not None]
-    return Violation("hostPath volumes", f"{plural('volume', bad)} {listed(bad)}") if bad else None
+    return Violation("hostPath volumes", f"{pluralize('volume', bad)} {join_quoted(bad)}") if bad else None
 
 
-def host_ports(metadata: Object, spec: Object) -> Violation | None:
+def check_host_ports(metadata: Object, spec: Object) -> Violation | None:
     used = {
         position: {str(port["hostPort"]) for port in container.get("ports") or () if port.get("hostPort")}
         for position, container in enumerate(containers_of(spec))
@@ -98,10 +98,13 @@ def host_ports(metadata: Object, spec: Object) -> Violation | None:
     bad = [container for position, container in enumerate(containers_of(spec)) if used[position]]
     if not bad:
         return None
-    return Violation("hostPort", f"{named(bad)} {using(bad, 'hostPort', set().union(*used.values()), quoted=False)}")
+    return Violation(
+        "hostPort",
+        f"{format_container_names(bad)} {format_usage(bad, 'hostPort', set().union(*used.values()), quoted=False)}",
+    )
 
 
-def _hosts(container: Object) -> set[str]:
+def _collect_handler_hosts(container: Object) -> set[str]:
     """The hosts that the probes and lifecycle handlers of a container name."""
     lifecycle = container.get("lifecycle") or {}
     handlers = [container.get(key) for key in ("livenessProbe", "readinessProbe", "startupProbe")]
@@ -110,33 +113,47 @@ def _hosts(container: Object) -> set[str]:
     return {action["host"] for action in actions if action.get("host")}
 
 
-def handler_hosts(metadata: Object, spec: Object) -> Violation | None:
-    bad = sorted([one for one in containers_of(spec) if _hosts(one)], key=lambda one: str(one["name"]))
+def check_handler_hosts(metadata: Object, spec: Object) -> Violation | None:
+    bad = sorted(
+        [container for container in containers_of(spec) if _collect_handler_hosts(container)],
+        key=lambda container: str(container["name"]),
+    )
     if not bad:
         return None
-    hosts = set().union(*(_hosts(container) for container in bad))
+    hosts = set().union(*(_collect_handler_hosts(container) for container in bad))
     return Violation(
-        "probe or lifecycle host", f"{named(bad)} {using(bad, 'probe or lifecycle host', hosts, quoted=True)}"
+        "probe or lifecycle host",
+        f"{format_container_names(bad)} {format_usage(bad, 'probe or lifecycle host', hosts, quoted=True)}",
     )
 
 
-def privileged(metadata: Object, spec: Object) -> Violation | None:
-    bad = [container for container in containers_of(spec) if security(container).get("privileged")]
-    return Violation("privileged", f"{named(bad)} must not set securityContext.privileged=true") if bad else None
+def check_privileged(metadata: Object, spec: Object) -> Violation | None:
+    bad = [container for container in containers_of(spec) if security_context_of(container).get("privileged")]
+    return (
+        Violation("privileged", f"{format_container_names(bad)} must not set securityContext.privileged=true")
+        if bad
+        else None
+    )
 
 
-def proc_mount(metadata: Object, spec: Object) -> Violation | None:
-    bad = [one for one in containers_of(spec) if security(one).get("procMount") not in (None, "Default")]
+def check_proc_mount(metadata: Object, spec: Object) -> Violation | None:
+    bad = [
+        container
+        for container in containers_of(spec)
+        if security_context_of(container).get("procMount") not in (None, "Default")
+    ]
     if not bad:
         return None
-    kinds = sorted({security(container)["procMount"] for container in bad})
-    return Violation("procMount", f"{named(bad)} must not set securityContext.procMount to {listed(kinds)}")
+    kinds = sorted({security_context_of(container)["procMount"] for container in bad})
+    return Violation(
+        "procMount", f"{format_container_names(bad)} must not set securityContext.procMount to {join_quoted(kinds)}"
+    )
 
 
 SELINUX_TYPES = frozenset(("", "container_t", "container_init_t", "container_kvm_t"))
 
 
-def selinux_options(types: frozenset[str], metadata: Object, spec: Object) -> Violation | None:
+def check_selinux_options(types: frozenset[str], metadata: Object, spec: Object) -> Violation | None:
     bad_types: set[str] = set()
     fields: set[str] = set()
 
@@ -149,12 +166,14 @@ def selinux_options(types: frozenset[str], metadata: Object, spec: Object) -> Vi
             bad_types.add(kind)
         return kind not in types or bool(set_fields)
 
-    who = setters(spec, is_bad)
-    if not who:
+    offenders = describe_offenders(spec, is_bad)
+    if not offenders:
         return None
-    what = [f"{plural('type', bad_types)} {listed(sorted(bad_types))}"] if bad_types else []
-    what += [f"{field} may not be set" for field in ("user", "role") if field in fields]
-    return Violation("seLinuxOptions", f"{who} set forbidden securityContext.seLinuxOptions: {'; '.join(what)}")
+    details = [f"{pluralize('type', bad_types)} {join_quoted(sorted(bad_types))}"] if bad_types else []
+    details += [f"{field} may not be set" for field in ("user", "role") if field in fields]
+    return Violation(
+        "seLinuxOptions", f"{offenders} set forbidden securityContext.seLinuxOptions: {'; '.join(details)}"
+    )
 
 
 _SECCOMP_POD = "seccomp.security.alpha.kubernetes.io/pod"
@@ -162,7 +181,7 @@ _SECCOMP_CONTAINER = "container.seccomp.security.alpha.kubernetes.io/"
 _SECCOMP_TYPES = ("RuntimeDefault", "Localhost")
 
 
-def seccomp_annotations(metadata: Object, spec: Object) -> Violation | None:
+def check_seccomp_annotations(metadata: Object, spec: Object) -> Violation | None:
     annotations = metadata.get("annotations") or {}
     keys = {_SECCOMP_POD, *(_SECCOMP_CONTAINER + container["name"] for container in containers_of(spec))}
     bad = sorted(
@@ -171,10 +190,10 @@ def seccomp_annotations(metadata: Object, spec: Object) -> Violation | None:
         if annotations[key] not in ("runtime/default", "docker/default")
         and not annotations[key].startswith("localhost/")
     )
-    return Violation("seccompProfile", f"forbidden {plural('annotation', bad)} {', '.join(bad)}") if bad else None
+    return Violation("seccompProfile", f"forbidden {pluralize('annotation', bad)} {', '.join(bad)}") if bad else None
 
 
-def seccomp(metadata: Object, spec: Object) -> Violation | None:
+def check_seccomp_profile(metadata: Object, spec: Object) -> Violation | None:
     kinds: set[str] = set()
 
     def is_bad(context: Object) -> bool:
@@ -184,11 +203,12 @@ def seccomp(metadata: Object, spec: Object) -> Violation | None:
         kinds.add(profile.get("type") or "")
         return True
 
-    who = setters(spec, is_bad)
-    if not who:
+    offenders = describe_offenders(spec, is_bad)
+    if not offenders:
         return None
     return Violation(
-        "seccompProfile", f"{who} must not set securityContext.seccompProfile.type to {listed(sorted(kinds))}"
+        "seccompProfile",
+        f"{offenders} must not set securityContext.seccompProfile.type to {join_quoted(sorted(kinds))}",
     )
 
 
@@ -213,14 +233,16 @@ SYSCTLS = {
 """The safe sysctls by the minor version that allowed them."""
 
 
-def sysctls(minor: int, metadata: Object, spec: Object) -> Violation | None:
+def check_sysctls(minor: int, metadata: Object, spec: Object) -> Violation | None:
     safe = {name for since, names in SYSCTLS.items() if since <= minor for name in names}
-    bad = [one["name"] for one in security(spec).get("sysctls") or () if one["name"] not in safe]
+    bad = [sysctl["name"] for sysctl in security_context_of(spec).get("sysctls") or () if sysctl["name"] not in safe]
     return Violation("forbidden sysctls", ", ".join(bad)) if bad else None
 
 
-def windows_host_process(metadata: Object, spec: Object) -> Violation | None:
-    who = setters(spec, lambda context: bool((context.get("windowsOptions") or {}).get("hostProcess")))
+def check_windows_host_process(metadata: Object, spec: Object) -> Violation | None:
+    offenders = describe_offenders(spec, lambda context: bool((context.get("windowsOptions") or {}).get("hostProcess")))
     return (
-        Violation("hostProcess", f"{who} must not set securityContext.windowsOptions.hostProcess=true") if who else None
+        Violation("hostProcess", f"{offenders} must not set securityContext.windowsOptions.hostProcess=true")
+        if offenders
+        else None
     )

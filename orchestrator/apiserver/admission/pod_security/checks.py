@@ -12,26 +12,26 @@ from typing import NamedTuple
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.admission.pod_security import baseline, restricted
 from orchestrator.apiserver.admission.pod_security.policy import Level
-from orchestrator.apiserver.admission.pod_security.violation import Run, Violation
+from orchestrator.apiserver.admission.pod_security.violation import CheckFunction, Violation
 
 
-class Check(NamedTuple):
+class SecurityCheck(NamedTuple):
     name: str
     level: Level
-    versions: Mapping[int, Run]
+    versions: Mapping[int, CheckFunction]
     """The check's functions in ascending order, each with the Kubernetes minor version that introduced it."""
     replaces: str = ""
     """The baseline check that the restricted level leaves out, because this one is stricter."""
 
 
-def unless_windows(run: Run) -> Run:
+def skip_for_windows(run: CheckFunction) -> CheckFunction:
     def check(metadata: Object, spec: Object) -> Violation | None:
         return None if (spec.get("os") or {}).get("name") == "windows" else run(metadata, spec)
 
     return check
 
 
-def unless_own_users(run: Run) -> Run:
+def skip_for_user_namespace(run: CheckFunction) -> CheckFunction:
     """Skips the check for pods with their own user namespace, whose root user is unprivileged on the node (KEP-127)."""
 
     def check(metadata: Object, spec: Object) -> Violation | None:
@@ -41,48 +41,64 @@ def unless_own_users(run: Run) -> Run:
 
 
 CHECKS = (
-    Check("appArmorProfile", Level.BASELINE, {0: baseline.app_armor}),
-    Check("capabilities_baseline", Level.BASELINE, {0: baseline.capabilities}),
-    Check("hostNamespaces", Level.BASELINE, {0: baseline.host_namespaces}),
-    Check("hostPathVolumes", Level.BASELINE, {0: baseline.host_path_volumes}),
-    Check("hostPorts", Level.BASELINE, {0: baseline.host_ports}),
-    Check("hostProbesAndHostLifecycle", Level.BASELINE, {34: baseline.handler_hosts}),
-    Check("privileged", Level.BASELINE, {0: baseline.privileged}),
-    Check("procMount", Level.BASELINE, {0: baseline.proc_mount, 35: unless_own_users(baseline.proc_mount)}),
-    Check(
+    SecurityCheck("appArmorProfile", Level.BASELINE, {0: baseline.check_app_armor}),
+    SecurityCheck("capabilities_baseline", Level.BASELINE, {0: baseline.check_capabilities}),
+    SecurityCheck("hostNamespaces", Level.BASELINE, {0: baseline.check_host_namespaces}),
+    SecurityCheck("hostPathVolumes", Level.BASELINE, {0: baseline.check_host_path_volumes}),
+    SecurityCheck("hostPorts", Level.BASELINE, {0: baseline.check_host_ports}),
+    SecurityCheck("hostProbesAndHostLifecycle", Level.BASELINE, {34: baseline.check_handler_hosts}),
+    SecurityCheck("privileged", Level.BASELINE, {0: baseline.check_privileged}),
+    SecurityCheck(
+        "procMount",
+        Level.BASELINE,
+        {0: baseline.check_proc_mount, 35: skip_for_user_namespace(baseline.check_proc_mount)},
+    ),
+    SecurityCheck(
         "seLinuxOptions",
         Level.BASELINE,
         {
-            0: partial(baseline.selinux_options, baseline.SELINUX_TYPES),
-            31: partial(baseline.selinux_options, baseline.SELINUX_TYPES | {"container_engine_t"}),
+            0: partial(baseline.check_selinux_options, baseline.SELINUX_TYPES),
+            31: partial(baseline.check_selinux_options, baseline.SELINUX_TYPES | {"container_engine_t"}),
         },
     ),
-    Check("seccompProfile_baseline", Level.BASELINE, {0: baseline.seccomp_annotations, 19: baseline.seccomp}),
-    Check("sysctls", Level.BASELINE, {minor: partial(baseline.sysctls, minor) for minor in baseline.SYSCTLS}),
-    Check("windowsHostProcess", Level.BASELINE, {0: baseline.windows_host_process}),
-    Check(
+    SecurityCheck(
+        "seccompProfile_baseline",
+        Level.BASELINE,
+        {0: baseline.check_seccomp_annotations, 19: baseline.check_seccomp_profile},
+    ),
+    SecurityCheck(
+        "sysctls", Level.BASELINE, {minor: partial(baseline.check_sysctls, minor) for minor in baseline.SYSCTLS}
+    ),
+    SecurityCheck("windowsHostProcess", Level.BASELINE, {0: baseline.check_windows_host_process}),
+    SecurityCheck(
         "allowPrivilegeEscalation",
         Level.RESTRICTED,
-        {8: restricted.privilege_escalation, 25: unless_windows(restricted.privilege_escalation)},
+        {8: restricted.check_privilege_escalation, 25: skip_for_windows(restricted.check_privilege_escalation)},
     ),
-    Check(
+    SecurityCheck(
         "capabilities_restricted",
         Level.RESTRICTED,
-        {22: restricted.dropped_capabilities, 25: unless_windows(restricted.dropped_capabilities)},
+        {22: restricted.check_dropped_capabilities, 25: skip_for_windows(restricted.check_dropped_capabilities)},
         replaces="capabilities_baseline",
     ),
-    Check("procMount_restricted", Level.RESTRICTED, {35: baseline.proc_mount}, replaces="procMount"),
-    Check("restrictedVolumes", Level.RESTRICTED, {0: restricted.restricted_volumes}, replaces="hostPathVolumes"),
-    Check(
+    SecurityCheck("procMount_restricted", Level.RESTRICTED, {35: baseline.check_proc_mount}, replaces="procMount"),
+    SecurityCheck(
+        "restrictedVolumes", Level.RESTRICTED, {0: restricted.check_volume_types}, replaces="hostPathVolumes"
+    ),
+    SecurityCheck(
         "runAsNonRoot",
         Level.RESTRICTED,
-        {0: restricted.run_as_non_root, 35: unless_own_users(restricted.run_as_non_root)},
+        {0: restricted.check_run_as_non_root, 35: skip_for_user_namespace(restricted.check_run_as_non_root)},
     ),
-    Check("runAsUser", Level.RESTRICTED, {23: restricted.run_as_user, 35: unless_own_users(restricted.run_as_user)}),
-    Check(
+    SecurityCheck(
+        "runAsUser",
+        Level.RESTRICTED,
+        {23: restricted.check_run_as_user, 35: skip_for_user_namespace(restricted.check_run_as_user)},
+    ),
+    SecurityCheck(
         "seccompProfile_restricted",
         Level.RESTRICTED,
-        {19: restricted.seccomp_set, 25: unless_windows(restricted.seccomp_set)},
+        {19: restricted.check_seccomp_required, 25: skip_for_windows(restricted.check_seccomp_required)},
         replaces="seccompProfile_baseline",
     ),
 )

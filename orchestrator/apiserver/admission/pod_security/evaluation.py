@@ -1,4 +1,4 @@
-"""Runs the checks of one standard on pods, and puts the violations into words."""
+"""Runs the checks of one standard on pods, and formats the violations."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from functools import lru_cache
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.admission.pod_security.checks import CHECKS
 from orchestrator.apiserver.admission.pod_security.policy import Standard
-from orchestrator.apiserver.admission.pod_security.violation import Run, Violation
+from orchestrator.apiserver.admission.pod_security.violation import CheckFunction, Violation
 
 NEWEST = max(minor for check in CHECKS for minor in check.versions)
 """The last Kubernetes minor version that changed a check. Later versions use the same checks."""
 
 
 @lru_cache(256)
-def checks_of(standard: Standard) -> tuple[Run, ...]:
+def checks_of(standard: Standard) -> tuple[CheckFunction, ...]:
     """The checks of a standard. The restricted level includes the baseline checks that no restricted check replaces."""
     if not standard.level:
         return ()
@@ -29,28 +29,30 @@ def checks_of(standard: Standard) -> tuple[Run, ...]:
     )
 
 
-def violations(standard: Standard, metadata: Object, spec: Object) -> list[Violation]:
-    found = (run(metadata, spec) for run in checks_of(standard))
-    return [violation for violation in found if violation is not None]
+def find_violations(standard: Standard, metadata: Object, spec: Object) -> list[Violation]:
+    results = (run(metadata, spec) for run in checks_of(standard))
+    return [violation for violation in results if violation is not None]
 
 
-def existing_violations(namespace: str, standard: Standard, pods: Iterable[Object]) -> list[str]:
+def warn_of_existing_violations(namespace: str, standard: Standard, pods: Iterable[Object]) -> list[str]:
     """Warnings about the pods that a namespace already has when it begins to enforce ``standard``.
 
     Pods with equal violations share one line, with the first of their names.
     """
     names: dict[str, list[str]] = {}
     for pod in pods:
-        found = violations(standard, pod["metadata"], pod["spec"])
-        if found:
-            names.setdefault(", ".join(one.reason for one in found), []).append(pod["metadata"]["name"])
+        pod_violations = find_violations(standard, pod["metadata"], pod["spec"])
+        if pod_violations:
+            names.setdefault(", ".join(violation.reason for violation in pod_violations), []).append(
+                pod["metadata"]["name"]
+            )
     if not names:
         return []
     head = f'existing pods in namespace "{namespace}" violate the new PodSecurity enforce level "{standard}"'
-    return [head, *sorted(f"{_first(sorted(group))}: {reasons}" for reasons, group in names.items())]
+    return [head, *sorted(f"{_format_pod_group(sorted(group))}: {reasons}" for reasons, group in names.items())]
 
 
-def _first(names: list[str]) -> str:
+def _format_pod_group(names: list[str]) -> str:
     others = len(names) - 1
     if not others:
         return names[0]

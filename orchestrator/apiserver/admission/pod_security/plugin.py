@@ -5,12 +5,19 @@ from __future__ import annotations
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.encoded import Object, join
-from orchestrator.apiserver.admission.pod_security.evaluation import existing_violations, violations
-from orchestrator.apiserver.admission.pod_security.policy import LABELS, Level, Policy, Settings, Standard, policy_of
+from orchestrator.apimachinery.encoded import Object, decode_parts
+from orchestrator.apiserver.admission.pod_security.evaluation import find_violations, warn_of_existing_violations
+from orchestrator.apiserver.admission.pod_security.policy import (
+    LABELS,
+    Level,
+    PodSecuritySettings,
+    SecurityPolicy,
+    Standard,
+    policy_of,
+)
 from orchestrator.apiserver.keys import list_prefix, object_key
-from orchestrator.apiserver.mirror import Mirror
-from orchestrator.apiserver.storage import Storage
+from orchestrator.apiserver.mirror import ObjectMirror
+from orchestrator.apiserver.storage import StoreClient
 from orchestrator.apiserver.writes.write import Operation, Write
 from orchestrator.store.protocol import Value
 
@@ -32,7 +39,7 @@ _POD_SUBRESOURCES = ("", "ephemeralcontainers", "resize")
 """The subresources of pods that can change the spec."""
 
 
-def handles(operation: Operation, resource: Resource, subresource: str) -> bool:
+def handles_request(operation: Operation, resource: Resource, subresource: str) -> bool:
     if operation not in (Operation.CREATE, Operation.UPDATE) or isinstance(resource, CustomResource):
         return False
     if (resource.group, resource.kind) == ("", "Pod"):
@@ -51,61 +58,75 @@ def _is_namespace(resource: Resource) -> bool:
 class PodSecurity:
     """The PodSecurity admission plugin of one API server."""
 
-    def __init__(self, mirror: Mirror, settings: Settings) -> None:
+    def __init__(self, mirror: ObjectMirror, settings: PodSecuritySettings) -> None:
         self._mirror = mirror
         self._settings = settings
 
     def check(self, write: Write) -> None:
-        """Raises Forbidden for a pod, and Invalid for labels of a namespace, that break a rule."""
+        """Checks a pod, a pod template or the labels of a namespace.
+
+        Raises Forbidden for a pod, and Invalid for labels of a namespace, that break a rule.
+        """
         if _is_namespace(write.resource):
             self._check_labels(write)
             return
         settings, namespace = self._settings, write.call.namespace
         if namespace in settings.exempt_namespaces or write.call.identity.user in settings.exempt_users:
             return
-        found = self._mirror.get(object_key("", "namespaces", "", namespace))
-        policy, _ = policy_of(found["metadata"].get("labels") if found else None, settings.defaults)
+        namespace_object = self._mirror.get(object_key("", "namespaces", "", namespace))
+        policy, _ = policy_of(
+            namespace_object["metadata"].get("labels") if namespace_object else None, settings.defaults
+        )
         if policy.is_privileged:
             return
         assert write.new is not None
         if write.resource.kind == "Pod":
-            if write.old is None or _images(write.new["spec"]) != _images(write.old["spec"]):
-                self._evaluate(write, policy, write.new, enforce=True)
+            if write.old is None or _list_container_images(write.new["spec"]) != _list_container_images(
+                write.old["spec"]
+            ):
+                self._evaluate_pod(write, policy, write.new, enforce=True)
             return
         template: Object | None = write.new
         for field in _TEMPLATES[write.resource.group, write.resource.kind]:
             template = (template or {}).get(field)
         if template is not None:
-            self._evaluate(write, policy, template, enforce=False)
+            self._evaluate_pod(write, policy, template, enforce=False)
 
-    def _evaluate(self, write: Write, policy: Policy, pod: Object, *, enforce: bool) -> None:
+    def _evaluate_pod(self, write: Write, policy: SecurityPolicy, pod: Object, *, enforce: bool) -> None:
         metadata, spec = pod.get("metadata") or {}, pod.get("spec") or {}
         if spec.get("runtimeClassName") in self._settings.exempt_runtime_classes:
             return
         if enforce:
-            found = violations(policy.enforce, metadata, spec)
-            if found:
-                raise write.forbidden(f'violates PodSecurity "{policy.enforce}": {", ".join(map(str, found))}')
-        found = violations(policy.warn, metadata, spec)
-        if found:
-            write.call.warnings.append(f'would violate PodSecurity "{policy.warn}": {", ".join(map(str, found))}')
+            pod_violations = find_violations(policy.enforce, metadata, spec)
+            if pod_violations:
+                raise write.build_forbidden_error(
+                    f'violates PodSecurity "{policy.enforce}": {", ".join(map(str, pod_violations))}'
+                )
+        pod_violations = find_violations(policy.warn, metadata, spec)
+        if pod_violations:
+            write.call.warnings.append(
+                f'would violate PodSecurity "{policy.warn}": {", ".join(map(str, pod_violations))}'
+            )
 
     def _check_labels(self, write: Write) -> None:
         assert write.new is not None
         name, defaults = write.new["metadata"]["name"], self._settings.defaults
         labels = write.new["metadata"].get("labels") or {}
-        policy, wrong = policy_of(labels, defaults)
-        if wrong and (write.old is None or wrong != policy_of(write.old["metadata"].get("labels"), defaults)[1]):
-            raise errors.invalid("", "Namespace", name, list(wrong))
+        policy, label_errors = policy_of(labels, defaults)
+        if label_errors and (
+            write.old is None or label_errors != policy_of(write.old["metadata"].get("labels"), defaults)[1]
+        ):
+            raise errors.invalid("", "Namespace", name, list(label_errors))
         if name not in self._settings.exempt_namespaces or policy.is_privileged or policy == defaults:
             return
-        if write.old is None or self._newly_enforced(write) is not None:
+        if write.old is None or self._get_newly_enforced_standard(write) is not None:
             write.call.warnings.append(
-                f'namespace "{name}" is exempt from Pod Security, and the policy ({_explicit(policy, labels)}) '
+                f'namespace "{name}" is exempt from Pod Security, '
+                f"and the policy ({_format_explicit_modes(policy, labels)}) "
                 "will be ignored"
             )
 
-    def _newly_enforced(self, write: Write) -> Standard | None:
+    def _get_newly_enforced_standard(self, write: Write) -> Standard | None:
         """The standard that an update of a namespace begins to enforce; None if it is not stricter than before."""
         assert write.new is not None
         if write.old is None:
@@ -117,38 +138,38 @@ class PodSecurity:
         relaxed = new.minor == old.minor and new.level <= old.level
         return None if new == old or new.level is Level.PRIVILEGED or relaxed else new
 
-    async def warn_of_existing_pods(self, storage: Storage, write: Write) -> None:
+    async def warn_of_existing_pods(self, storage: StoreClient, write: Write) -> None:
         """Warn the caller of pods that the new labels of a namespace would refuse. They go on running."""
-        standard = self._newly_enforced(write)
+        standard = self._get_newly_enforced_standard(write)
         name = write.call.name
         if standard is None or name in self._settings.exempt_namespaces:
             return
         reply = await storage.range(list_prefix("", "pods", name), limit=MAX_EXISTING_PODS)
-        pods = [_decoded(value) for value in reply.values]
+        pods = [_decode_stored_pod(value) for value in reply.values]
         checked = [pod for pod in pods if self._is_checked(pod)]
         if reply.more:
             count = f"{len(pods)} of {reply.count}"
             write.call.warnings.append(
                 f"new PodSecurity enforce level only checked against the first {count} existing pods"
             )
-        write.call.warnings.extend(existing_violations(name, standard, checked))
+        write.call.warnings.extend(warn_of_existing_violations(name, standard, checked))
 
     def _is_checked(self, pod: Object) -> bool:
         return pod["spec"].get("runtimeClassName") not in self._settings.exempt_runtime_classes
 
 
-def _decoded(value: Value) -> Object:
+def _decode_stored_pod(value: Value) -> Object:
     metadata, status, rest = value.parts
-    return join(metadata, status, rest, value.mod_revision)
+    return decode_parts(metadata, status, rest, value.mod_revision)
 
 
-def _images(spec: Object) -> list[tuple[str, str]]:
+def _list_container_images(spec: Object) -> list[tuple[str, str]]:
     """The pod's containers and their images: the only checked fields that an update can change."""
     kinds = ("containers", "initContainers", "ephemeralContainers")
     return [(container["name"], container.get("image") or "") for kind in kinds for container in spec.get(kind) or ()]
 
 
-def _explicit(policy: Policy, labels: Object) -> str:
+def _format_explicit_modes(policy: SecurityPolicy, labels: Object) -> str:
     """The modes that the labels set explicitly, as ``mode=standard`` text. Privileged modes are left out."""
     return ", ".join(
         f"{mode}={standard}"

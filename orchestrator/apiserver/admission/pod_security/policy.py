@@ -18,7 +18,7 @@ _PATH = Path("metadata", "labels")
 
 
 class Level(IntEnum):
-    """Ordered by strictness."""
+    """A level of the Pod Security Standards. The levels are ordered by strictness."""
 
     PRIVILEGED = 0
     BASELINE = 1
@@ -39,8 +39,11 @@ class Standard(NamedTuple):
         return f"{self.level.name.lower()}:{'latest' if self.minor is None else f'v1.{self.minor}'}"
 
 
-class Policy(NamedTuple):
-    """Pods that violate ``enforce`` are refused; for those that violate ``warn`` the caller gets a warning."""
+class SecurityPolicy(NamedTuple):
+    """The standards of a namespace, one for each mode.
+
+    Pods that violate ``enforce`` are refused; for those that violate ``warn`` the caller gets a warning.
+    """
 
     enforce: Standard = Standard()
     audit: Standard = Standard()
@@ -51,20 +54,22 @@ class Policy(NamedTuple):
         return not any(standard.level for standard in self)
 
 
-class Settings(NamedTuple):
+class PodSecuritySettings(NamedTuple):
     """The policy of namespaces without labels, and the requests that are never checked."""
 
-    defaults: Policy = Policy()
+    defaults: SecurityPolicy = SecurityPolicy()
     exempt_users: frozenset[str] = frozenset()
     exempt_runtime_classes: frozenset[str] = frozenset()
     exempt_namespaces: frozenset[str] = frozenset()
 
 
-NO_SETTINGS = Settings()
+NO_SETTINGS = PodSecuritySettings()
 """The default settings, under which a namespace without labels admits every pod."""
 
 
-def policy_of(labels: Mapping[str, str] | None, defaults: Policy) -> tuple[Policy, tuple[FieldError, ...]]:
+def policy_of(
+    labels: Mapping[str, str] | None, defaults: SecurityPolicy
+) -> tuple[SecurityPolicy, tuple[FieldError, ...]]:
     """The policy of a namespace with these labels, and the errors in them.
 
     Errors do not make the policy unusable: an unknown level to enforce counts as restricted, one to audit or to warn
@@ -72,11 +77,13 @@ def policy_of(labels: Mapping[str, str] | None, defaults: Policy) -> tuple[Polic
     """
     if not labels:
         return defaults, ()
-    return _parsed(tuple([labels.get(label) for label in LABELS]), defaults)
+    return _parse_policy_labels(tuple([labels.get(label) for label in LABELS]), defaults)
 
 
 @lru_cache(256)
-def _parsed(values: tuple[str | None, ...], defaults: Policy) -> tuple[Policy, tuple[FieldError, ...]]:
+def _parse_policy_labels(
+    values: tuple[str | None, ...], defaults: SecurityPolicy
+) -> tuple[SecurityPolicy, tuple[FieldError, ...]]:
     errors: list[FieldError] = []
     standards = []
     for position, default in enumerate(defaults):
@@ -84,25 +91,25 @@ def _parsed(values: tuple[str | None, ...], defaults: Policy) -> tuple[Policy, t
         unknown = Level.RESTRICTED if position == 0 else Level.PRIVILEGED
         standards.append(
             Standard(
-                default.level if level is None else _level(label, level, unknown, errors),
-                default.minor if version is None else _minor(f"{label}-version", version, errors),
+                default.level if level is None else _parse_level(label, level, unknown, errors),
+                default.minor if version is None else _parse_minor_version(f"{label}-version", version, errors),
             )
         )
     enforce, audit, warn = standards
     if values[4] is None and values[0] in _LEVELS and enforce.level > warn.level:
         warn = Standard(enforce.level, enforce.minor if values[5] is None else warn.minor)
-    return Policy(enforce, audit, warn), tuple(errors)
+    return SecurityPolicy(enforce, audit, warn), tuple(errors)
 
 
-def _level(label: str, value: str, unknown: Level, errors: list[FieldError]) -> Level:
-    found = _LEVELS.get(value)
-    if found is None:
+def _parse_level(label: str, value: str, unknown: Level, errors: list[FieldError]) -> Level:
+    level = _LEVELS.get(value)
+    if level is None:
         errors.append(invalid(_PATH.key(label), value, "must be one of privileged, baseline, restricted"))
         return unknown
-    return found
+    return level
 
 
-def _minor(label: str, value: str, errors: list[FieldError]) -> int | None:
+def _parse_minor_version(label: str, value: str, errors: list[FieldError]) -> int | None:
     match = _VERSION.fullmatch(value)
     if match is None and value != "latest":
         errors.append(invalid(_PATH.key(label), value, 'must be "latest" or "v1.x"'))

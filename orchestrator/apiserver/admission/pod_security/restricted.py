@@ -3,35 +3,41 @@
 from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.admission.pod_security.baseline import adding, seccomp
+from orchestrator.apiserver.admission.pod_security.baseline import check_seccomp_profile, describe_extra_capabilities
 from orchestrator.apiserver.admission.pod_security.violation import (
     Violation,
     containers_of,
-    listed,
-    named,
-    plural,
-    security,
-    setters,
-    using,
+    describe_offenders,
+    format_container_names,
+    format_usage,
+    join_quoted,
+    pluralize,
+    security_context_of,
 )
 
 
-def privilege_escalation(metadata: Object, spec: Object) -> Violation | None:
-    bad = [one for one in containers_of(spec) if security(one).get("allowPrivilegeEscalation") is not False]
+def check_privilege_escalation(metadata: Object, spec: Object) -> Violation | None:
+    bad = [
+        container
+        for container in containers_of(spec)
+        if security_context_of(container).get("allowPrivilegeEscalation") is not False
+    ]
     if not bad:
         return None
-    detail = f"{named(bad)} must set securityContext.allowPrivilegeEscalation=false"
+    detail = f"{format_container_names(bad)} must set securityContext.allowPrivilegeEscalation=false"
     return Violation("allowPrivilegeEscalation != false", detail)
 
 
-def dropped_capabilities(metadata: Object, spec: Object) -> Violation | None:
+def check_dropped_capabilities(metadata: Object, spec: Object) -> Violation | None:
     keeping = [
         container
         for container in containers_of(spec)
-        if "ALL" not in ((security(container).get("capabilities") or {}).get("drop") or ())
+        if "ALL" not in ((security_context_of(container).get("capabilities") or {}).get("drop") or ())
     ]
-    details = [f'{named(keeping)} must set securityContext.capabilities.drop=["ALL"]'] if keeping else []
-    added = adding(spec, frozenset(("NET_BIND_SERVICE",)))
+    details = (
+        [f'{format_container_names(keeping)} must set securityContext.capabilities.drop=["ALL"]'] if keeping else []
+    )
+    added = describe_extra_capabilities(spec, frozenset(("NET_BIND_SERVICE",)))
     if added:
         details.append(added)
     return Violation("unrestricted capabilities", "; ".join(details)) if details else None
@@ -52,43 +58,53 @@ _VOLUMES = frozenset(
 )
 
 
-def _source(volume: Object) -> str:
+def _get_volume_type(volume: Object) -> str:
     return next((key for key, value in volume.items() if key != "name" and value is not None), "emptyDir")
 
 
-def restricted_volumes(metadata: Object, spec: Object) -> Violation | None:
-    bad = [volume for volume in spec.get("volumes") or () if _source(volume) not in _VOLUMES]
+def check_volume_types(metadata: Object, spec: Object) -> Violation | None:
+    bad = [volume for volume in spec.get("volumes") or () if _get_volume_type(volume) not in _VOLUMES]
     if not bad:
         return None
-    names = f"{plural('volume', bad)} {listed(volume['name'] for volume in bad)}"
-    kinds = {_source(volume) for volume in bad}
-    return Violation("restricted volume types", f"{names} {using(bad, 'restricted volume type', kinds, quoted=True)}")
+    names = f"{pluralize('volume', bad)} {join_quoted(volume['name'] for volume in bad)}"
+    kinds = {_get_volume_type(volume) for volume in bad}
+    return Violation(
+        "restricted volume types", f"{names} {format_usage(bad, 'restricted volume type', kinds, quoted=True)}"
+    )
 
 
-def run_as_non_root(metadata: Object, spec: Object) -> Violation | None:
-    who = setters(spec, lambda context: context.get("runAsNonRoot") is False)
-    if who:
-        return Violation("runAsNonRoot != true", f"{who} must not set securityContext.runAsNonRoot=false")
-    if security(spec).get("runAsNonRoot"):
+def check_run_as_non_root(metadata: Object, spec: Object) -> Violation | None:
+    offenders = describe_offenders(spec, lambda context: context.get("runAsNonRoot") is False)
+    if offenders:
+        return Violation("runAsNonRoot != true", f"{offenders} must not set securityContext.runAsNonRoot=false")
+    if security_context_of(spec).get("runAsNonRoot"):
         return None
-    silent = [container for container in containers_of(spec) if security(container).get("runAsNonRoot") is None]
-    if not silent:
+    unset_containers = [
+        container for container in containers_of(spec) if security_context_of(container).get("runAsNonRoot") is None
+    ]
+    if not unset_containers:
         return None
-    return Violation("runAsNonRoot != true", f"pod or {named(silent)} must set securityContext.runAsNonRoot=true")
+    return Violation(
+        "runAsNonRoot != true",
+        f"pod or {format_container_names(unset_containers)} must set securityContext.runAsNonRoot=true",
+    )
 
 
-def run_as_user(metadata: Object, spec: Object) -> Violation | None:
-    who = setters(spec, lambda context: context.get("runAsUser") == 0)
-    return Violation("runAsUser=0", f"{who} must not set runAsUser=0") if who else None
+def check_run_as_user(metadata: Object, spec: Object) -> Violation | None:
+    offenders = describe_offenders(spec, lambda context: context.get("runAsUser") == 0)
+    return Violation("runAsUser=0", f"{offenders} must not set runAsUser=0") if offenders else None
 
 
-def seccomp_set(metadata: Object, spec: Object) -> Violation | None:
-    """Like the baseline check ``seccomp``, but the pod or each of its containers must also set a seccomp profile."""
-    violation = seccomp(metadata, spec)
-    if violation is not None or security(spec).get("seccompProfile") is not None:
+def check_seccomp_required(metadata: Object, spec: Object) -> Violation | None:
+    """Like the baseline check ``check_seccomp_profile``, but the pod or each of its containers must also set a seccomp
+    profile."""
+    violation = check_seccomp_profile(metadata, spec)
+    if violation is not None or security_context_of(spec).get("seccompProfile") is not None:
         return violation
-    silent = [container for container in containers_of(spec) if security(container).get("seccompProfile") is None]
-    if not silent:
+    unset_containers = [
+        container for container in containers_of(spec) if security_context_of(container).get("seccompProfile") is None
+    ]
+    if not unset_containers:
         return None
     types = 'must set securityContext.seccompProfile.type to "RuntimeDefault" or "Localhost"'
-    return Violation("seccompProfile", f"pod or {named(silent)} {types}")
+    return Violation("seccompProfile", f"pod or {format_container_names(unset_containers)} {types}")

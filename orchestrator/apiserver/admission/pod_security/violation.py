@@ -18,15 +18,15 @@ class Violation(NamedTuple):
         return f"{self.reason} ({self.detail})" if self.detail else self.reason
 
 
-Run = Callable[[Object, Object], Violation | None]
+CheckFunction = Callable[[Object, Object], Violation | None]
 """The function of a check. It is called with the metadata and the spec of a pod."""
 
 
-def plural(word: str, things: Iterable[Any]) -> str:
-    return word if len(list(things)) == 1 else f"{word}s"
+def pluralize(word: str, items: Iterable[Any]) -> str:
+    return word if len(list(items)) == 1 else f"{word}s"
 
 
-def listed(names: Iterable[str]) -> str:
+def join_quoted(names: Iterable[str]) -> str:
     return ", ".join(f'"{name}"' for name in names)
 
 
@@ -34,26 +34,26 @@ def containers_of(spec: Object) -> list[Object]:
     return [container for kind in _CONTAINERS for container in spec.get(kind) or ()]
 
 
-def security(holder: Object) -> Object:
+def security_context_of(holder: Object) -> Object:
     """The security context of a pod spec or of a container."""
     context: Object = holder.get("securityContext") or {}
     return context
 
 
-def named(containers: list[Object]) -> str:
-    """``container "a"`` or ``containers "a", "b"``."""
-    return f"{plural('container', containers)} {listed(one['name'] for one in containers)}"
+def format_container_names(containers: list[Object]) -> str:
+    """Names containers for a message: ``container "a"`` or ``containers "a", "b"``."""
+    return f"{pluralize('container', containers)} {join_quoted(container['name'] for container in containers)}"
 
 
-def setters(spec: Object, is_bad: Callable[[Object], bool]) -> str:
+def describe_offenders(spec: Object, is_bad: Callable[[Object], bool]) -> str:
     """Names the pod and the containers whose security context ``is_bad``, for a message; "" if there are none."""
-    bad = [container for container in containers_of(spec) if is_bad(security(container))]
-    found = (["pod"] if is_bad(security(spec)) else []) + ([named(bad)] if bad else [])
-    return " and ".join(found)
+    bad = [container for container in containers_of(spec) if is_bad(security_context_of(container))]
+    offenders = (["pod"] if is_bad(security_context_of(spec)) else []) + ([format_container_names(bad)] if bad else [])
+    return " and ".join(offenders)
 
 
-def using(bad: list[Object], what: str, values: set[str], *, quoted: bool) -> str:
-    """``container "a" uses hostPort 80`` and the like."""
+def format_usage(bad: list[Object], noun: str, values: set[str], *, quoted: bool) -> str:
+    """Formats the end of a message such as ``container "a" uses hostPort 80``, from the verb on."""
     verb = "uses" if len(bad) == 1 else "use"
-    texts = listed(sorted(values)) if quoted else ", ".join(sorted(values))
-    return f"{verb} {plural(what, values)} {texts}"
+    texts = join_quoted(sorted(values)) if quoted else ", ".join(sorted(values))
+    return f"{verb} {pluralize(noun, values)} {texts}"

@@ -7,14 +7,14 @@ from typing import NamedTuple
 
 import msgspec
 
-from orchestrator.api.admission_terms import Scope
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.admission_terms import PolicyScope
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.admission.matching.constraints import Constraints, Coverage
+from orchestrator.apiserver.admission.matching.constraints import Coverage, MatchConstraints
 from orchestrator.apiserver.admission.matching.index import GROUP, CoverageIndex
 from orchestrator.apiserver.admission.matching.rules import REVIEWS
-from orchestrator.apiserver.mirror import Mirror
+from orchestrator.apiserver.mirror import ObjectMirror
 
 EXEMPT = {
     (GROUP, "mutatingadmissionpolicies"),
@@ -26,130 +26,136 @@ EXEMPT = {
 """Resources that no policy covers: otherwise a wrong policy could prevent its own removal."""
 
 
-class Phase(NamedTuple):
+class PolicyPhase(NamedTuple):
     """The resources of one kind of policy and of its bindings."""
 
     policies: str
     bindings: str
 
 
-MUTATING = Phase("mutatingadmissionpolicies", "mutatingadmissionpolicybindings")
-VALIDATING = Phase("validatingadmissionpolicies", "validatingadmissionpolicybindings")
+MUTATING = PolicyPhase("mutatingadmissionpolicies", "mutatingadmissionpolicybindings")
+VALIDATING = PolicyPhase("validatingadmissionpolicies", "validatingadmissionpolicybindings")
 
 
-class Binding(msgspec.Struct, frozen=True, eq=False):
+class PolicyBinding(msgspec.Struct, frozen=True, eq=False):
     name: str
-    constraints: Constraints
+    constraints: MatchConstraints
     parameter: Object | None
     """The ``paramRef``."""
     actions: tuple[str, ...]
 
     @classmethod
-    def of(cls, obj: Object) -> Binding:
+    def from_object(cls, obj: Object) -> PolicyBinding:
         spec = obj["spec"]
-        constraints = Constraints.of(spec.get("matchResources"))
+        constraints = MatchConstraints.from_object(spec.get("matchResources"))
         return cls(
             obj["metadata"]["name"], constraints, spec.get("paramRef"), tuple(spec.get("validationActions") or ())
         )
 
 
-class Policy(msgspec.Struct, frozen=True, eq=False):
+class AdmissionPolicy(msgspec.Struct, frozen=True, eq=False):
     name: str
     spec: Object
-    constraints: Constraints
-    bindings: tuple[Binding, ...]
+    constraints: MatchConstraints
+    bindings: tuple[PolicyBinding, ...]
     conditions: tuple[str, ...]
     """CEL expressions, all of which have to hold."""
-    scope: Scope
+    scope: PolicyScope
     """The variables that the policy's CEL expressions may use."""
     parameter: tuple[str, str, str] | None
     """Group, version and kind of the parameters."""
     ignores_failure: bool
 
     @classmethod
-    def of(cls, obj: Object, bindings: Sequence[Binding]) -> Policy:
+    def from_object(cls, obj: Object, bindings: Sequence[PolicyBinding]) -> AdmissionPolicy:
         spec = obj["spec"]
         kind = spec.get("paramKind")
         parameter = None
         if kind:
             group, _, version = (kind.get("apiVersion") or "").rpartition("/")
             parameter = group, version, kind.get("kind") or ""
-        variables = tuple((each["name"], each["expression"]) for each in spec.get("variables") or ())
+        variables = tuple((entry["name"], entry["expression"]) for entry in spec.get("variables") or ())
         return cls(
             obj["metadata"]["name"],
             spec,
-            Constraints.of(spec.get("matchConstraints")),
+            MatchConstraints.from_object(spec.get("matchConstraints")),
             tuple(bindings),
-            tuple(each["expression"].strip() for each in spec.get("matchConditions") or ()),
-            Scope(bool(kind), variables),
+            tuple(entry["expression"].strip() for entry in spec.get("matchConditions") or ()),
+            PolicyScope(bool(kind), variables),
             parameter,
             spec.get("failurePolicy") == "Ignore",
         )
 
 
-class Candidate(msgspec.Struct, frozen=True, eq=False):
+class PolicyCandidate(msgspec.Struct, frozen=True, eq=False):
     """A policy that covers a kind of request, with those of its bindings that cover it too."""
 
-    policy: Policy
+    policy: AdmissionPolicy
     coverage: Coverage
-    bindings: tuple[tuple[Binding, Coverage], ...]
+    bindings: tuple[tuple[PolicyBinding, Coverage], ...]
 
 
-class Configurations(CoverageIndex[Phase, Policy, Candidate]):
+class PolicyRegistry(CoverageIndex[PolicyPhase, AdmissionPolicy, PolicyCandidate]):
     """The policies of one server. ``changed`` is called when the set of covered requests may have changed."""
 
-    def __init__(self, mirror: Mirror, kinds: Catalog, changed: Callable[[], None]) -> None:
+    def __init__(self, mirror: ObjectMirror, kinds: ResourceCatalog, changed: Callable[[], None]) -> None:
         super().__init__(mirror, kinds, changed)
         for phase in (MUTATING, VALIDATING):
             for plural in phase:
-                mirror.listen(GROUP, plural, self._listener(phase))
+                mirror.listen(GROUP, plural, self._make_listener(phase))
         mirror.listen("apiextensions.k8s.io", "customresourcedefinitions", lambda *change: self._mirror_parameters())
 
-    def _listener(self, phase: Phase) -> Callable[[str, Object | None, Object | None], None]:
+    def _make_listener(self, phase: PolicyPhase) -> Callable[[str, Object | None, Object | None], None]:
         def listen(key: str, before: Object | None, after: Object | None) -> None:
             if before is not None and after is not None and before.get("spec") == after.get("spec"):
                 return  # only metadata or the status changed
-            self._replace_entries(phase, self._bound(phase))
+            self._replace_entries(phase, self._iter_bound_policies(phase))
             self._mirror_parameters()
 
         return listen
 
-    def _bound(self, phase: Phase) -> Iterator[Policy]:
+    def _iter_bound_policies(self, phase: PolicyPhase) -> Iterator[AdmissionPolicy]:
         """The policies that have bindings, by name."""
-        bindings: dict[str, list[Binding]] = {}
+        bindings: dict[str, list[PolicyBinding]] = {}
         for obj in self._list_objects_by_name(phase.bindings):
-            bindings.setdefault(obj["spec"].get("policyName") or "", []).append(Binding.of(obj))
+            bindings.setdefault(obj["spec"].get("policyName") or "", []).append(PolicyBinding.from_object(obj))
         for obj in self._list_objects_by_name(phase.policies):
-            found = bindings.get(obj["metadata"]["name"])
-            if found:
-                yield Policy.of(obj, found)
+            policy_bindings = bindings.get(obj["metadata"]["name"])
+            if policy_bindings:
+                yield AdmissionPolicy.from_object(obj, policy_bindings)
 
     def _mirror_parameters(self) -> None:
         """Mirror each policy's ``paramKind``, because policies are evaluated without reading the store."""
         for policies in self._entries.values():
             for policy in policies:
                 resource = self._kinds.kind(*policy.parameter) if policy.parameter else None
-                if resource is not None and not self._mirror.mirrors(resource.group, resource.plural):
-                    self._mirror.add(resource.group, resource.plural)
+                if resource is not None and not self._mirror.is_mirrored(resource.group, resource.plural):
+                    self._mirror.add_resource(resource.group, resource.plural)
                     self._on_change()
 
     def _is_exempt(self, resource: Resource) -> bool:
         return (resource.group, resource.plural) in EXEMPT
 
     def _match_entry(
-        self, entry: Policy, operation: str, resource: Resource, equivalents: Sequence[Resource], subresource: str
-    ) -> Candidate | None:
-        coverage = entry.constraints.narrowed(operation, resource, equivalents, subresource)
+        self,
+        entry: AdmissionPolicy,
+        operation: str,
+        resource: Resource,
+        equivalents: Sequence[Resource],
+        subresource: str,
+    ) -> PolicyCandidate | None:
+        coverage = entry.constraints.compute_coverage(operation, resource, equivalents, subresource)
         if coverage is None:
             return None
         bindings = tuple(
             (binding, covered)
             for binding in entry.bindings
-            if (covered := binding.constraints.narrowed(operation, resource, equivalents, subresource)) is not None
+            if (covered := binding.constraints.compute_coverage(operation, resource, equivalents, subresource))
+            is not None
         )
-        return Candidate(entry, coverage, bindings) if bindings else None
+        return PolicyCandidate(entry, coverage, bindings) if bindings else None
 
-    def _selects_by_labels_only(self, match: Candidate) -> bool:
+    def _selects_by_labels_only(self, match: PolicyCandidate) -> bool:
         """Selectors read only labels, but rules may depend on the object's name."""
         coverages = (match.coverage, *(coverage for _, coverage in match.bindings))
         return not any(coverage.excluded or any(names for names, _ in coverage.resources) for coverage in coverages)

@@ -7,60 +7,66 @@ second time, if the object was changed after they had seen it.
 from __future__ import annotations
 
 from orchestrator.api.admission_terms import CONFIGURATION, PATCH, OutOfBudget
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery import json_patch
-from orchestrator.apimachinery.copying import deep
+from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.admission.matching.reinvocation import Invoked
-from orchestrator.apiserver.admission.matching.views import in_version, kind_of, seen_as, settled
+from orchestrator.apiserver.admission.matching.reinvocation import ReinvocationState
+from orchestrator.apiserver.admission.matching.views import (
+    convert_to_version,
+    kind_of,
+    normalize_mutated_object,
+    view_as_resource,
+)
 from orchestrator.apiserver.admission.policies.configurations import MUTATING
-from orchestrator.apiserver.admission.policies.expressions import EvaluationFailed, Expressions
-from orchestrator.apiserver.admission.policies.merging import Unmergeable, merged
-from orchestrator.apiserver.admission.policies.refusals import Denial, unchanged
-from orchestrator.apiserver.admission.policies.selection import Invocation, Selection
+from orchestrator.apiserver.admission.policies.expressions import EvaluationFactory, EvaluationFailed
+from orchestrator.apiserver.admission.policies.merging import MutationError, merge_apply_configuration
+from orchestrator.apiserver.admission.policies.refusals import Denial, mutation_failed_error
+from orchestrator.apiserver.admission.policies.selection import PolicyInvocation, PolicySelector
 from orchestrator.apiserver.writes.write import Write
 
 
-class Mutating:
-    """One per server."""
+class MutatingPolicyPlugin:
+    """The admission plugin that applies mutating policies. Each server has one."""
 
-    def __init__(self, selection: Selection, expressions: Expressions, kinds: Catalog) -> None:
+    def __init__(self, selection: PolicySelector, expressions: EvaluationFactory, kinds: ResourceCatalog) -> None:
         self._selection = selection
         self._expressions = expressions
         self._kinds = kinds
 
     def run(self, write: Write) -> None:
-        """The second run for a write evaluates only the policies that are due. Raises ``StatusError``."""
+        """Apply the mutating policies to a write. A second run evaluates only the policies that are due. Raises
+        ``StatusError``."""
         first = write.policies is None
-        invoked = write.policies = write.policies or Invoked()
+        invoked = write.policies = write.policies or ReinvocationState()
         if not first:
-            invoked.compare(write.new)
+            invoked.detect_changes(write.new)
         denials: list[Denial] = []
-        for each in self._selection.invocations(MUTATING, write):
+        for invocation in self._selection.iter_invocations(MUTATING, write):
             write.seen = None  # ``writes.cache`` must not give this result to equal writes
-            if each.problem:
-                denials.append(Denial(each, each.problem))
+            if invocation.problem:
+                denials.append(Denial(invocation, invocation.problem))
                 continue
-            key = _key(each)
+            key = _build_reinvocation_key(invocation)
             if not first and key not in invoked.due:
                 continue
             before = write.new
-            if not self._apply(write, each, denials):
+            if not self._apply_policy(write, invocation, denials):
                 continue
             if write.new != before:
-                invoked.changed()
+                invoked.mark_object_changed()
                 write.reinvokes = True
-            if each.policy.spec.get("reinvocationPolicy") == "IfNeeded":
+            if invocation.policy.spec.get("reinvocationPolicy") == "IfNeeded":
                 invoked.unchanged.add(key)
-        invoked.last = deep(write.new) if first and invoked.unchanged else None
+        invoked.last = deep_copy(write.new) if first and invoked.unchanged else None
         fatal = [denial for denial in denials if not denial.invocation.policy.ignores_failure]
         if fatal:
-            raise unchanged(write, fatal)
+            raise mutation_failed_error(write, fatal)
 
-    def _apply(self, write: Write, invocation: Invocation, denials: list[Denial]) -> bool:
+    def _apply_policy(self, write: Write, invocation: PolicyInvocation, denials: list[Denial]) -> bool:
         """Apply the mutations of a policy. False: its match conditions do not hold."""
         try:
-            if not self._expressions.of(write, invocation).matches():
+            if not self._expressions.create_evaluation(write, invocation).matches():
                 return False
         except EvaluationFailed as error:
             denials.append(Denial(invocation, str(error), "Invalid"))
@@ -69,36 +75,40 @@ class Mutating:
             if write.new is None:
                 break
             try:
-                self._mutate(write, invocation, mutation)
-            except (EvaluationFailed, OutOfBudget, Unmergeable) as error:
+                self._apply_mutation(write, invocation, mutation)
+            except (EvaluationFailed, OutOfBudget, MutationError) as error:
                 denials.append(Denial(invocation, str(error), "Invalid"))
         return True
 
-    def _mutate(self, write: Write, invocation: Invocation, mutation: Object) -> None:
+    def _apply_mutation(self, write: Write, invocation: PolicyInvocation, mutation: Object) -> None:
         """Replace ``write.new`` by the object after one mutation. Raises EvaluationFailed, OutOfBudget,
-        Unmergeable."""
-        resource, below = invocation.resource, write.call.subresource
-        evaluation = self._expressions.of(write, invocation)
-        obj = seen_as(self._kinds, write.new, resource, below)
+        MutationError."""
+        resource, subresource = invocation.resource, write.call.subresource
+        evaluation = self._expressions.create_evaluation(write, invocation)
+        obj = view_as_resource(self._kinds, write.new, resource, subresource)
         assert obj is not None
         if mutation["patchType"] == "JSONPatch":
-            patch = evaluation.result(mutation["jsonPatch"]["expression"].strip(), PATCH)
+            patch = evaluation.evaluate(mutation["jsonPatch"]["expression"].strip(), PATCH)
             try:
-                made = json_patch.apply(obj, patch)
+                mutated = json_patch.apply(obj, patch)
             except json_patch.PatchError as error:
                 if "test failed" in str(error):
                     return  # a failed ``test`` operation means that the patch does not apply to this object
-                raise Unmergeable(f"JSON Patch: {error}") from error
+                raise MutationError(f"JSON Patch: {error}") from error
         else:
-            configuration = evaluation.result(mutation["applyConfiguration"]["expression"].strip(), CONFIGURATION)
-            kind = kind_of(resource, below)
-            made = merged(obj, configuration, self._kinds.type(*kind) if self._kinds.has_type(*kind) else None)
-        if not isinstance(made, dict):
-            raise Unmergeable("JSON Patch: the result is no object")
-        write.new = in_version(self._kinds, settled(self._kinds, obj, made, resource, below), write.resource)
+            configuration = evaluation.evaluate(mutation["applyConfiguration"]["expression"].strip(), CONFIGURATION)
+            kind = kind_of(resource, subresource)
+            mutated = merge_apply_configuration(
+                obj, configuration, self._kinds.type(*kind) if self._kinds.has_type(*kind) else None
+            )
+        if not isinstance(mutated, dict):
+            raise MutationError("JSON Patch: the result is no object")
+        write.new = convert_to_version(
+            self._kinds, normalize_mutated_object(self._kinds, obj, mutated, resource, subresource), write.resource
+        )
 
 
-def _key(invocation: Invocation) -> tuple[str, str, str, str]:
+def _build_reinvocation_key(invocation: PolicyInvocation) -> tuple[str, str, str, str]:
     assert invocation.binding is not None
     metadata = (invocation.parameter or {}).get("metadata") or {}
     return (

@@ -5,29 +5,31 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apiserver.admission.plugins import Plugin
-from orchestrator.apiserver.admission.policies.configurations import MUTATING, VALIDATING, Configurations
-from orchestrator.apiserver.admission.policies.expressions import Expressions
-from orchestrator.apiserver.admission.policies.mutating import Mutating
-from orchestrator.apiserver.admission.policies.parameters import Parameters
-from orchestrator.apiserver.admission.policies.selection import Selection
-from orchestrator.apiserver.admission.policies.validating import Validating
+from orchestrator.apiserver.admission.policies.configurations import MUTATING, VALIDATING, PolicyRegistry
+from orchestrator.apiserver.admission.policies.expressions import EvaluationFactory
+from orchestrator.apiserver.admission.policies.mutating import MutatingPolicyPlugin
+from orchestrator.apiserver.admission.policies.parameters import ParameterResolver
+from orchestrator.apiserver.admission.policies.selection import PolicySelector
+from orchestrator.apiserver.admission.policies.validating import ValidatingPolicyPlugin
 from orchestrator.apiserver.authorizer import Authorizer
-from orchestrator.apiserver.mirror import Mirror
+from orchestrator.apiserver.mirror import ObjectMirror
 
 
-class Policies:
+class PolicyAdmission:
     """The admission policies of one server. ``changed`` is called when the set of handled requests changes."""
 
-    def __init__(self, mirror: Mirror, kinds: Catalog, authorizer: Authorizer, changed: Callable[[], None]) -> None:
-        configurations = Configurations(mirror, kinds, changed)
-        selection = Selection(configurations, mirror, Parameters(mirror, kinds))
-        expressions = Expressions(mirror, kinds, authorizer)
-        self.plugins = (
+    def __init__(
+        self, mirror: ObjectMirror, kinds: ResourceCatalog, authorizer: Authorizer, changed: Callable[[], None]
+    ) -> None:
+        configurations = PolicyRegistry(mirror, kinds, changed)
+        selection = PolicySelector(configurations, mirror, ParameterResolver(mirror, kinds))
+        expressions = EvaluationFactory(mirror, kinds, authorizer)
+        self.enabled_plugins = (
             Plugin(
                 "MutatingAdmissionPolicy",
-                Mutating(selection, expressions, kinds).run,
+                MutatingPolicyPlugin(selection, expressions, kinds).run,
                 partial(configurations.covers_request, MUTATING),
                 mutates=True,
                 reinvokes=True,
@@ -35,9 +37,11 @@ class Policies:
             ),
             Plugin(
                 "ValidatingAdmissionPolicy",
-                Validating(selection, expressions).run,
+                ValidatingPolicyPlugin(selection, expressions).run,
                 partial(configurations.covers_request, VALIDATING),
-                versions=lambda write: [each.resource for each in selection.invocations(VALIDATING, write)],
+                versions=lambda write: [
+                    invocation.resource for invocation in selection.iter_invocations(VALIDATING, write)
+                ],
                 concerns_alike=partial(configurations.is_selection_cacheable, VALIDATING),
             ),
         )

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import msgspec
 
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.admission.policies.selection import Invocation
+from orchestrator.apiserver.admission.policies.selection import PolicyInvocation
 from orchestrator.apiserver.writes.write import Write
 
 CODES = {"Forbidden": 403, "Unauthorized": 401, "RequestEntityTooLarge": 413}
@@ -15,7 +15,7 @@ CODES = {"Forbidden": 403, "Unauthorized": 401, "RequestEntityTooLarge": 413}
 
 
 class Denial(msgspec.Struct, frozen=True, eq=False):
-    invocation: Invocation
+    invocation: PolicyInvocation
     message: str
     reason: str = ""
 
@@ -24,34 +24,38 @@ class Denial(msgspec.Struct, frozen=True, eq=False):
         return self.invocation.binding.name if self.invocation.binding is not None else ""
 
 
-def invalid(write: Write, denial: Denial) -> errors.StatusError:
+def validation_denied_error(write: Write, denial: Denial) -> errors.StatusError:
     """The error for a request that a validating policy denies."""
     place = f" with binding '{denial.binding}'" if denial.binding else ""
     name = denial.invocation.policy.name
     message = f"ValidatingAdmissionPolicy '{name}'{place} denied request: {denial.message}"
     reason = denial.reason or "Invalid"
-    return _refused(write, f"{write.forbidden(message).message}", reason, CODES.get(reason, 422), [message])
+    return _build_denial_error(
+        write, f"{write.build_forbidden_error(message).message}", reason, CODES.get(reason, 422), [message]
+    )
 
 
-def unchanged(write: Write, denials: Sequence[Denial]) -> errors.StatusError:
+def mutation_failed_error(write: Write, denials: Sequence[Denial]) -> errors.StatusError:
     """The error response for a write whose mutating policies failed."""
-    messages = [_mutating(each) for each in denials]
-    return _refused(write, messages[0], denials[0].reason or "Forbidden", 403, messages)
+    messages = [_format_mutation_denial(denial) for denial in denials]
+    return _build_denial_error(write, messages[0], denials[0].reason or "Forbidden", 403, messages)
 
 
-def _mutating(denial: Denial) -> str:
+def _format_mutation_denial(denial: Denial) -> str:
     name = denial.invocation.policy.name
     if denial.binding:
         return f"policy '{name}' with binding '{denial.binding}' denied request: {denial.message}"
     return f'policy "{name}" denied request: {denial.message}'
 
 
-def _refused(write: Write, message: str, reason: str, code: int, causes: Sequence[str]) -> errors.StatusError:
+def _build_denial_error(
+    write: Write, message: str, reason: str, code: int, causes: Sequence[str]
+) -> errors.StatusError:
     resource = write.resource
     details = {
         "name": write.name,
         "group": resource.group,
         "kind": resource.plural,
-        "causes": [{"message": each} for each in causes],
+        "causes": [{"message": cause} for cause in causes],
     }
     return errors.status(code, reason, message, details)

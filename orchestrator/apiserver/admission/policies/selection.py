@@ -9,73 +9,77 @@ import msgspec
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.admission.matching.constraints import Coverage
-from orchestrator.apiserver.admission.matching.request import is_admitted, is_namespace, name_of, operation_of
-from orchestrator.apiserver.admission.matching.selectors import selects
+from orchestrator.apiserver.admission.matching.request import is_namespace, name_of, operation_of, skips_admission
+from orchestrator.apiserver.admission.matching.selectors import matches_selectors
 from orchestrator.apiserver.admission.policies.configurations import (
-    Binding,
-    Candidate,
-    Configurations,
-    Phase,
-    Policy,
+    AdmissionPolicy,
+    PolicyBinding,
+    PolicyCandidate,
+    PolicyPhase,
+    PolicyRegistry,
 )
-from orchestrator.apiserver.admission.policies.parameters import BadParameters, Parameters
-from orchestrator.apiserver.mirror import Mirror
+from orchestrator.apiserver.admission.policies.parameters import BadParameters, ParameterResolver
+from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.writes.write import Write
 
 
-class Invocation(msgspec.Struct, frozen=True, eq=False):
+class PolicyInvocation(msgspec.Struct, frozen=True, eq=False):
     """One policy with one binding and one parameter."""
 
-    policy: Policy
+    policy: AdmissionPolicy
     resource: Resource
     """The resource that the policy's rules matched: the requested one, or an equivalent one."""
-    binding: Binding | None = None
+    binding: PolicyBinding | None = None
     """The policy's binding; None if the policy itself cannot be used."""
     parameter: Object | None = None
     problem: str = ""
     """Why the policy cannot be evaluated."""
 
 
-class Selection:
-    """One per server."""
+class PolicySelector:
+    """Selects the policies, bindings and parameters that apply to a write. Each server has one."""
 
-    def __init__(self, configurations: Configurations, mirror: Mirror, parameters: Parameters) -> None:
+    def __init__(self, configurations: PolicyRegistry, mirror: ObjectMirror, parameters: ParameterResolver) -> None:
         self._configurations = configurations
         self._mirror = mirror
         self._parameters = parameters
 
-    def invocations(self, phase: Phase, write: Write) -> Iterator[Invocation]:
-        if is_admitted(write):
+    def iter_invocations(self, phase: PolicyPhase, write: Write) -> Iterator[PolicyInvocation]:
+        if skips_admission(write):
             return
         call = write.call
         for candidate in self._configurations.find_matches(
             phase, operation_of(write), write.resource, call.subresource
         ):
-            known = self._selected(write, candidate.coverage)
-            if known is not None:
-                yield from self._bound(write, candidate, known)
+            matched = self._match_coverage(write, candidate.coverage)
+            if matched is not None:
+                yield from self._iter_binding_invocations(write, candidate, matched)
 
-    def _selected(self, write: Write, coverage: Coverage) -> Resource | None:
-        if not selects(self._mirror, write, coverage.namespaces, coverage.objects):
+    def _match_coverage(self, write: Write, coverage: Coverage) -> Resource | None:
+        if not matches_selectors(self._mirror, write, coverage.namespaces, coverage.objects):
             return None
-        return coverage.resource(name_of(write))
+        return coverage.match_resource(name_of(write))
 
-    def _bound(self, write: Write, candidate: Candidate, known: Resource) -> Iterator[Invocation]:
+    def _iter_binding_invocations(
+        self, write: Write, candidate: PolicyCandidate, matched: Resource
+    ) -> Iterator[PolicyInvocation]:
         policy = candidate.policy
-        bindings = [binding for binding, coverage in candidate.bindings if self._selected(write, coverage) is not None]
+        bindings = [
+            binding for binding, coverage in candidate.bindings if self._match_coverage(write, coverage) is not None
+        ]
         if not bindings:
             return
         try:
-            resource = self._parameters.resource(policy)
+            resource = self._parameters.resolve_param_kind(policy)
         except BadParameters as error:
-            yield Invocation(policy, known, problem=f"failed to configure policy: {error}")
+            yield PolicyInvocation(policy, matched, problem=f"failed to configure policy: {error}")
             return
         namespace = write.call.name if is_namespace(write.resource) else write.call.namespace
         for binding in bindings:
             try:
-                found = self._parameters.find(resource, binding, namespace)
+                parameters = self._parameters.find(resource, binding, namespace)
             except BadParameters as error:
-                yield Invocation(policy, known, binding, problem=f"failed to configure binding: {error}")
+                yield PolicyInvocation(policy, matched, binding, problem=f"failed to configure binding: {error}")
                 continue
-            for parameter in found:
-                yield Invocation(policy, known, binding, parameter)
+            for parameter in parameters:
+                yield PolicyInvocation(policy, matched, binding, parameter)

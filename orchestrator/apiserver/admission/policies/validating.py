@@ -10,20 +10,20 @@ import orjson
 from orchestrator.api.admission_terms import TEXT, TEXT_OR_NULL, OutOfBudget
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.admission.policies.configurations import VALIDATING
-from orchestrator.apiserver.admission.policies.expressions import Evaluation, EvaluationFailed, Expressions
-from orchestrator.apiserver.admission.policies.refusals import Denial, invalid
-from orchestrator.apiserver.admission.policies.selection import Invocation, Selection
+from orchestrator.apiserver.admission.policies.expressions import EvaluationFactory, EvaluationFailed, PolicyEvaluation
+from orchestrator.apiserver.admission.policies.refusals import Denial, validation_denied_error
+from orchestrator.apiserver.admission.policies.selection import PolicyInvocation, PolicySelector
 from orchestrator.apiserver.writes.write import Write
 
 FAILURES = "validation.policy.admission.k8s.io/validation_failure"
-"""The audit annotation of bindings with the action ``Audit``."""
+"""The audit annotation of bindings with the action ``RequestAuditor``."""
 MAX_FAILURES = 50
 """The maximum number of failures of one write in the ``FAILURES`` annotation."""
 MAX_MESSAGE_BYTES = 5 * 1024
 MAX_ANNOTATION_CHARACTERS = 10 * 1024
 
 
-class Failure(msgspec.Struct, frozen=True):
+class ValidationFailure(msgspec.Struct, frozen=True):
     """A validation that does not hold, or cannot be evaluated."""
 
     index: int
@@ -31,7 +31,7 @@ class Failure(msgspec.Struct, frozen=True):
     reason: str = ""
 
 
-class Outcome(msgspec.Struct):
+class ValidationOutcome(msgspec.Struct):
     """What the policies say about one write."""
 
     denials: list[Denial] = msgspec.field(default_factory=list)
@@ -39,20 +39,20 @@ class Outcome(msgspec.Struct):
     annotations: dict[str, list[str]] = msgspec.field(default_factory=dict)
 
 
-class Validating:
-    """One per server."""
+class ValidatingPolicyPlugin:
+    """The admission plugin that evaluates validating policies. Each server has one."""
 
-    def __init__(self, selection: Selection, expressions: Expressions) -> None:
+    def __init__(self, selection: PolicySelector, expressions: EvaluationFactory) -> None:
         self._selection = selection
         self._expressions = expressions
 
     def run(self, write: Write) -> None:
-        """Raises the first denial, after all policies were evaluated."""
-        outcome = Outcome()
-        for invocation in self._selection.invocations(VALIDATING, write):
+        """Evaluate all validating policies for a write, then raise the first denial."""
+        outcome = ValidationOutcome()
+        for invocation in self._selection.iter_invocations(VALIDATING, write):
             write.seen = None  # ``writes.cache`` must not give this result to equal writes
             if not invocation.problem:
-                self._evaluate(write, invocation, outcome)
+                self._evaluate_policy(write, invocation, outcome)
             elif not invocation.policy.ignores_failure:
                 outcome.denials.append(Denial(invocation, invocation.problem))
         for key, values in outcome.annotations.items():
@@ -60,69 +60,75 @@ class Validating:
         if outcome.audited:
             write.annotate(FAILURES, orjson.dumps(outcome.audited[:MAX_FAILURES]).decode())
         if outcome.denials:
-            raise invalid(write, outcome.denials[0])
+            raise validation_denied_error(write, outcome.denials[0])
 
-    def _evaluate(self, write: Write, invocation: Invocation, outcome: Outcome) -> None:
-        evaluation, policy = self._expressions.of(write, invocation), invocation.policy
+    def _evaluate_policy(self, write: Write, invocation: PolicyInvocation, outcome: ValidationOutcome) -> None:
+        evaluation, policy = self._expressions.create_evaluation(write, invocation), invocation.policy
         try:
             if not evaluation.matches():
                 return
         except EvaluationFailed as error:
             if not policy.ignores_failure:
-                _report(write, invocation, Failure(0, str(error)), outcome)
+                _apply_validation_actions(write, invocation, ValidationFailure(0, str(error)), outcome)
             return
         try:
-            failures = list(_failures(evaluation, invocation))
+            failures = list(_iter_failures(evaluation, invocation))
         except OutOfBudget as error:
             if not policy.ignores_failure:
-                _report(write, invocation, Failure(0, str(error)), outcome)
+                _apply_validation_actions(write, invocation, ValidationFailure(0, str(error)), outcome)
             return
         for failure in failures:
-            _report(write, invocation, failure, outcome)
-        self._annotate(evaluation, invocation, outcome)
+            _apply_validation_actions(write, invocation, failure, outcome)
+        self._evaluate_audit_annotations(evaluation, invocation, outcome)
 
-    def _annotate(self, evaluation: Evaluation, invocation: Invocation, outcome: Outcome) -> None:
+    def _evaluate_audit_annotations(
+        self, evaluation: PolicyEvaluation, invocation: PolicyInvocation, outcome: ValidationOutcome
+    ) -> None:
         policy = invocation.policy
-        evaluation.start_again()
-        for given in policy.spec.get("auditAnnotations") or ():
+        evaluation.reset_budget()
+        for annotation in policy.spec.get("auditAnnotations") or ():
             try:
-                value = evaluation.result(given["valueExpression"].strip(), TEXT_OR_NULL)
+                value = evaluation.evaluate(annotation["valueExpression"].strip(), TEXT_OR_NULL)
             except (EvaluationFailed, OutOfBudget) as error:
                 if not policy.ignores_failure:
                     outcome.denials.append(Denial(invocation, str(error)))
                 continue
             if isinstance(value, str) and value.strip():
-                key = f"{policy.name}/{given['key']}"
+                key = f"{policy.name}/{annotation['key']}"
                 outcome.annotations.setdefault(key, []).append(value.strip()[:MAX_ANNOTATION_CHARACTERS])
 
 
-def _failures(evaluation: Evaluation, invocation: Invocation) -> Iterator[Failure]:
+def _iter_failures(evaluation: PolicyEvaluation, invocation: PolicyInvocation) -> Iterator[ValidationFailure]:
     for index, validation in enumerate(invocation.policy.spec.get("validations") or ()):
         try:
-            holds = evaluation.result(validation["expression"])
+            holds = evaluation.evaluate(validation["expression"])
         except EvaluationFailed as error:
             if not invocation.policy.ignores_failure:
-                yield Failure(index, str(error))
+                yield ValidationFailure(index, str(error))
             continue
         if holds is not True:
-            yield Failure(index, _message(evaluation, validation), validation.get("reason") or "Invalid")
+            yield ValidationFailure(
+                index, _build_failure_message(evaluation, validation), validation.get("reason") or "Invalid"
+            )
 
 
-def _message(evaluation: Evaluation, validation: Object) -> str:
+def _build_failure_message(evaluation: PolicyEvaluation, validation: Object) -> str:
     expression = validation.get("messageExpression")
     if expression:
         try:
-            said = evaluation.result(expression, TEXT)
+            message = evaluation.evaluate(expression, TEXT)
         except EvaluationFailed:
-            said = None
-        if isinstance(said, str):
-            said = said.strip()
-            if said and "\n" not in said and len(said.encode()) <= MAX_MESSAGE_BYTES:
-                return said
+            message = None
+        if isinstance(message, str):
+            message = message.strip()
+            if message and "\n" not in message and len(message.encode()) <= MAX_MESSAGE_BYTES:
+                return message
     return (validation.get("message") or "").strip() or f"failed expression: {validation['expression'].strip()}"
 
 
-def _report(write: Write, invocation: Invocation, failure: Failure, outcome: Outcome) -> None:
+def _apply_validation_actions(
+    write: Write, invocation: PolicyInvocation, failure: ValidationFailure, outcome: ValidationOutcome
+) -> None:
     """Apply the binding's ``validationActions`` to a failed validation."""
     policy, binding = invocation.policy, invocation.binding
     assert binding is not None

@@ -5,9 +5,9 @@
 1. ``configurations``: the webhooks whose rules cover the kind of request, worked out when a configuration changes.
 2. ``selection``: of these, the ones whose selectors and match conditions select the write. Without any, the write stays
    in its queue.
-3. ``mutating`` and ``validating``: in which order webhooks are called, and what their answers change.
-4. ``calling``: one call. ``review`` makes the AdmissionReview and reads the answer, ``client`` sends it, to one of the
-   ``endpoints`` if the webhook is a Service. ``refusals`` has the errors.
+3. ``mutating`` and ``validating``: in which order webhooks are called, and what their responses change.
+4. ``calling``: one call. ``review`` makes the AdmissionReview and reads the response, ``client`` sends it, to one of
+the ``endpoints`` if the webhook is a Service. ``denials`` has the errors.
 
 What webhooks and policies have in common is in ``admission.matching``.
 

@@ -15,10 +15,10 @@ from typing import TYPE_CHECKING, Any
 from actors import Clock
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.quoting import quote
-from orchestrator.apiserver.admission.webhooks.configurations import Address
-from orchestrator.apiserver.admission.webhooks.endpoints import Endpoints
+from orchestrator.apiserver.admission.webhooks.configurations import WebhookAddress
+from orchestrator.apiserver.admission.webhooks.endpoints import EndpointResolver
 from orchestrator.apiserver.admission.webhooks.refusals import CallFailed
-from orchestrator.apiserver.self_issued import trust
+from orchestrator.apiserver.self_issued import trust_self_issued
 
 if TYPE_CHECKING:
     import aiohttp
@@ -27,7 +27,7 @@ MAX_CONNECTIONS = 512
 """The most open connections to all webhooks together. Further calls wait, within their timeout."""
 IDLE_SECONDS = 90.0
 """How long an unused connection is kept, as in Kubernetes."""
-MAX_ANSWER_BYTES = 16 * 1024 * 1024
+MAX_RESPONSE_BYTES = 16 * 1024 * 1024
 """The size limit of a response. Its patch may replace an object of the maximum size, and base64 adds a third."""
 MAX_PLAIN_BYTES = 512 * 1024
 """Request bodies above this size are sent in chunks, so that other tasks run meanwhile."""
@@ -38,7 +38,7 @@ HEADERS = {
     "Accept": "application/json, */*",
     "User-Agent": "kube-apiserver-admission",
 }
-ANSWERS = {
+STATUS_TEXTS = {
     400: "the server rejected our request for an unknown reason",
     401: "the server has asked for the client to provide credentials",
     404: "the server could not find the requested resource",
@@ -51,9 +51,9 @@ ANSWERS = {
 
 
 class WebhookClient:
-    """One per server."""
+    """The HTTPS client for admission and conversion webhooks. Each server has one."""
 
-    def __init__(self, endpoints: Endpoints, clock: Clock) -> None:
+    def __init__(self, endpoints: EndpointResolver, clock: Clock) -> None:
         self._endpoints = endpoints
         self._outside: Callable[[], AbstractContextManager[None]] = getattr(clock, "outside", nullcontext)
         """Keeps a virtual clock from advancing while a webhook, which runs in real time, works."""
@@ -64,44 +64,46 @@ class WebhookClient:
         if session is not None:
             await session.close()
 
-    async def post(self, address: Address, timeout_seconds: int, body: bytes) -> bytes:
+    async def post(self, address: WebhookAddress, timeout_seconds: int, body: bytes) -> bytes:
         """The body of the response. Raises ``CallFailed`` within the timeout."""
         url = f"{url_of(address)}?timeout={timeout_seconds}s"
         try:
             with self._outside():
-                return await self._post(address, url, timeout_seconds, body)
+                return await self._post_with_retry(address, url, timeout_seconds, body)
         except CallFailed:
             raise
         except Exception as error:
-            raise CallFailed(f'Post "{url}": {reason_of(error)}') from error
+            raise CallFailed(f'Post "{url}": {describe_call_error(error)}') from error
 
-    async def _post(self, address: Address, url: str, seconds: int, body: bytes) -> bytes:
+    async def _post_with_retry(self, address: WebhookAddress, url: str, seconds: int, body: bytes) -> bytes:
         import aiohttp
 
-        session = self._opened()
+        session = self._ensure_session()
         options: dict[str, Any] = {"ssl": tls_context(address.authorities), "headers": HEADERS}
         options["timeout"] = aiohttp.ClientTimeout(total=seconds)
         target = url
         if address.service:
-            host, port = await self._endpoints.one_of(address.namespace, address.service, address.port)
+            host, port = await self._endpoints.choose_endpoint(address.namespace, address.service, address.port)
             name = server_name(address)
             options["server_hostname"] = name
             options["headers"] = HEADERS | {"Host": f"{name}:{address.port}"}
             target = url.replace(f"{name}:{address.port}", f"[{host}]:{port}" if ":" in host else f"{host}:{port}", 1)
         try:
-            return await _exchange(session, target, body, options)
+            return await _post_and_read(session, target, body, options)
         except (aiohttp.ServerDisconnectedError, ConnectionResetError):
-            return await _exchange(session, target, body, options)  # retry: the webhook closed an idle connection
-        except aiohttp.ClientConnectorCertificateError as fault:
-            place, shown = (fault.host, fault.port or 443), options.get("server_hostname")
-            if not await trust(options["ssl"], address.authorities, place, shown, fault.certificate_error):
+            return await _post_and_read(session, target, body, options)  # retry: the webhook closed an idle connection
+        except aiohttp.ClientConnectorCertificateError as error:
+            place, hostname = (error.host, error.port or 443), options.get("server_hostname")
+            if not await trust_self_issued(
+                options["ssl"], address.authorities, place, hostname, error.certificate_error
+            ):
                 raise
-            return await _exchange(session, target, body, options)
+            return await _post_and_read(session, target, body, options)
         except aiohttp.ClientConnectorError:
-            self._endpoints.forget(address.namespace, address.service, address.port)
+            self._endpoints.invalidate(address.namespace, address.service, address.port)
             raise
 
-    def _opened(self) -> aiohttp.ClientSession:
+    def _ensure_session(self) -> aiohttp.ClientSession:
         if self._session is None:
             import aiohttp
 
@@ -110,14 +112,14 @@ class WebhookClient:
         return self._session
 
 
-async def _exchange(session: aiohttp.ClientSession, url: str, body: bytes, options: dict[str, Any]) -> bytes:
+async def _post_and_read(session: aiohttp.ClientSession, url: str, body: bytes, options: dict[str, Any]) -> bytes:
     data = body if len(body) <= MAX_PLAIN_BYTES else io.BytesIO(body)
     async with session.post(url, data=data, allow_redirects=False, **options) as response:
         content = bytearray()
         async for chunk in response.content.iter_any():
             content += chunk
-            if len(content) > MAX_ANSWER_BYTES:
-                raise CallFailed(f"the response has more than {MAX_ANSWER_BYTES} bytes")
+            if len(content) > MAX_RESPONSE_BYTES:
+                raise CallFailed(f"the response has more than {MAX_RESPONSE_BYTES} bytes")
         if not 200 <= response.status <= 206:
             raise CallFailed(status_text(response.status, bytes(content)))
         return bytes(content)
@@ -125,23 +127,25 @@ async def _exchange(session: aiohttp.ClientSession, url: str, body: bytes, optio
 
 def status_text(code: int, body: bytes) -> str:
     if code == 500:
-        said = body[:2048].decode(errors="replace").strip() or "unknown"
-        return f"an error on the server ({quote(said)}) has prevented the request from succeeding"
-    return ANSWERS.get(code, f"the server responded with the status code {code} but did not return more information")
+        body_text = body[:2048].decode(errors="replace").strip() or "unknown"
+        return f"an error on the server ({quote(body_text)}) has prevented the request from succeeding"
+    return STATUS_TEXTS.get(
+        code, f"the server responded with the status code {code} but did not return more information"
+    )
 
 
-def server_name(address: Address) -> str:
+def server_name(address: WebhookAddress) -> str:
     """The name in the certificate of a webhook that is reached through a Service."""
     return f"{address.service}.{address.namespace}.svc"
 
 
-def url_of(address: Address) -> str:
+def url_of(address: WebhookAddress) -> str:
     return f"https://{server_name(address)}:{address.port}{address.path}" if address.service else address.url
 
 
 @lru_cache(MAX_TLS_CONTEXTS)
 def tls_context(authorities: bytes) -> ssl.SSLContext:
-    """Raises ``CallFailed``."""
+    """Returns the cached TLS context that trusts ``authorities``. Raises ``CallFailed``."""
     return new_tls_context(authorities)
 
 
@@ -163,20 +167,20 @@ def new_tls_context(authorities: bytes) -> ssl.SSLContext:
     return context
 
 
-def reason_of(error: Exception) -> str:
-    """What went wrong, in the words of Go's HTTP client."""
+def describe_call_error(error: Exception) -> str:
+    """Describes a failed call with the messages of Go's HTTP client."""
     import aiohttp
 
     match error:
         case TimeoutError():
             return "context deadline exceeded"
         case aiohttp.ClientConnectorCertificateError():
-            return f"tls: failed to verify certificate: x509: {_certificate_fault(error.certificate_error)}"
+            return f"tls: failed to verify certificate: x509: {_describe_certificate_error(error.certificate_error)}"
         case aiohttp.ClientConnectorDNSError():
             return f"dial tcp: lookup {error.host}: no such host"
         case aiohttp.ClientConnectorError():
-            why = "connection refused" if isinstance(error.os_error, ConnectionRefusedError) else str(error.os_error)
-            return f"dial tcp {error.host}:{error.port}: connect: {why}"
+            reason = "connection refused" if isinstance(error.os_error, ConnectionRefusedError) else str(error.os_error)
+            return f"dial tcp {error.host}:{error.port}: connect: {reason}"
         case aiohttp.ServerDisconnectedError():
             return "EOF"
         case errors.StatusError():
@@ -184,7 +188,7 @@ def reason_of(error: Exception) -> str:
     return str(error) or type(error).__name__
 
 
-def _certificate_fault(error: Exception) -> str:
+def _describe_certificate_error(error: Exception) -> str:
     code = getattr(error, "verify_code", 0)
     if code in (9, 10):
         return "certificate has expired or is not yet valid"

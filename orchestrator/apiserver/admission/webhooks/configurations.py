@@ -13,21 +13,21 @@ from urllib.parse import urlsplit, urlunsplit
 
 import msgspec
 
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector
 from orchestrator.apiserver.admission.matching.index import GROUP, CoverageIndex
-from orchestrator.apiserver.admission.matching.rules import REVIEWS, Rule, covered
-from orchestrator.apiserver.admission.matching.selectors import selector_of
+from orchestrator.apiserver.admission.matching.rules import REVIEWS, AdmissionRule, find_matched_resource
+from orchestrator.apiserver.admission.matching.selectors import parse_selector_or_everything
 from orchestrator.apiserver.keys import split_key
-from orchestrator.apiserver.mirror import Mirror
+from orchestrator.apiserver.mirror import ObjectMirror
 
 MUTATING, VALIDATING = "mutatingwebhookconfigurations", "validatingwebhookconfigurations"
 REVIEW_VERSIONS = ("v1", "v1beta1")
 
 
-class Address(msgspec.Struct, frozen=True):
+class WebhookAddress(msgspec.Struct, frozen=True):
     """Where a webhook is served: a ``clientConfig``."""
 
     url: str = ""
@@ -39,25 +39,25 @@ class Address(msgspec.Struct, frozen=True):
     """The trusted certificates (``caBundle``) as PEM; empty: those of the system."""
 
     @classmethod
-    def of(cls, config: Object) -> Address:
+    def from_client_config(cls, config: Object) -> WebhookAddress:
         try:
             authorities = base64.b64decode(config.get("caBundle") or "")
         except binascii.Error:
             authorities = b""
         service = config.get("service")
         if not service:
-            return cls(_cleaned_url(config.get("url") or ""), authorities=authorities)
-        path = _cleaned(service.get("path") or "")
+            return cls(_normalize_url(config.get("url") or ""), authorities=authorities)
+        path = _normalize_path(service.get("path") or "")
         namespace, name, port = (service.get(key) for key in ("namespace", "name", "port"))
         return cls("", namespace or "", name or "", port or 443, path, authorities)
 
 
-def _cleaned_url(url: str) -> str:
+def _normalize_url(url: str) -> str:
     parts = urlsplit(url)
-    return urlunsplit(parts._replace(path=_cleaned(parts.path))) if parts.netloc else url
+    return urlunsplit(parts._replace(path=_normalize_path(parts.path))) if parts.netloc else url
 
 
-def _cleaned(path: str) -> str:
+def _normalize_path(path: str) -> str:
     """The path as kube-apiserver calls it, with one slash between two names and none at the end. Go programs redirect
     other paths, and a webhook may not redirect."""
     return posixpath.normpath(f"/{path.lstrip('/')}")
@@ -70,8 +70,8 @@ class Webhook(msgspec.Struct, frozen=True, eq=False):
     name: str
     index: int
     """Its position among all webhooks of its kind, which audit annotations name."""
-    address: Address
-    rules: tuple[Rule, ...]
+    address: WebhookAddress
+    rules: tuple[AdmissionRule, ...]
     exact: bool
     """Whether only the versions that the rules name are covered (``matchPolicy: Exact``)."""
     namespaces: Selector
@@ -87,24 +87,24 @@ class Webhook(msgspec.Struct, frozen=True, eq=False):
     """The ``AdmissionReview`` version to send; "" if the webhook and this server have no version in common."""
 
 
-class Invocation(msgspec.Struct, frozen=True, eq=False):
+class WebhookInvocation(msgspec.Struct, frozen=True, eq=False):
     """A webhook that covers a kind of request, and the resource (requested or equivalent) that its rules match."""
 
     webhook: Webhook
     resource: Resource
 
 
-class Configurations(CoverageIndex[str, Webhook, Invocation]):
+class WebhookRegistry(CoverageIndex[str, Webhook, WebhookInvocation]):
     """The webhooks of one server. ``changed`` is called when the set of covered requests may have changed."""
 
-    def __init__(self, mirror: Mirror, kinds: Catalog, changed: Callable[[], None]) -> None:
+    def __init__(self, mirror: ObjectMirror, kinds: ResourceCatalog, changed: Callable[[], None]) -> None:
         super().__init__(mirror, kinds, changed)
         for plural in (MUTATING, VALIDATING):
-            mirror.listen(GROUP, plural, self._listen)
+            mirror.listen(GROUP, plural, self._on_configuration_changed)
 
-    def _listen(self, key: str, before: Object | None, after: Object | None) -> None:
+    def _on_configuration_changed(self, key: str, before: Object | None, after: Object | None) -> None:
         plural = split_key(key)[1]
-        self._replace_entries(plural, _webhooks(self._list_objects_by_name(plural)))
+        self._replace_entries(plural, _iter_webhooks(self._list_objects_by_name(plural)))
 
     def _is_exempt(self, resource: Resource) -> bool:
         # A webhook that could refuse changes of configurations could lock everybody out.
@@ -112,38 +112,40 @@ class Configurations(CoverageIndex[str, Webhook, Invocation]):
 
     def _match_entry(
         self, entry: Webhook, operation: str, resource: Resource, equivalents: Sequence[Resource], subresource: str
-    ) -> Invocation | None:
-        matched_resource = covered(entry.rules, operation, resource, () if entry.exact else equivalents, subresource)
-        return None if matched_resource is None else Invocation(entry, matched_resource)
+    ) -> WebhookInvocation | None:
+        matched_resource = find_matched_resource(
+            entry.rules, operation, resource, () if entry.exact else equivalents, subresource
+        )
+        return None if matched_resource is None else WebhookInvocation(entry, matched_resource)
 
-    def _selects_by_labels_only(self, match: Invocation) -> bool:
+    def _selects_by_labels_only(self, match: WebhookInvocation) -> bool:
         """Selectors read only labels, but match conditions may depend on the caller or on the object's name."""
         return not match.webhook.conditions
 
 
-def _webhooks(configurations: list[Object]) -> Iterator[Webhook]:
+def _iter_webhooks(configurations: list[Object]) -> Iterator[Webhook]:
     index = 0
     for configuration in configurations:
         for webhook in configuration.get("webhooks") or ():
-            yield _webhook(configuration["metadata"]["name"], webhook, index)
+            yield _parse_webhook(configuration["metadata"]["name"], webhook, index)
             index += 1
 
 
-def _webhook(configuration: str, webhook: Object, index: int) -> Webhook:
+def _parse_webhook(configuration: str, webhook: Object, index: int) -> Webhook:
     accepted = webhook.get("admissionReviewVersions") or ()
     return Webhook(
         configuration=configuration,
         name=webhook["name"],
         index=index,
-        address=Address.of(webhook.get("clientConfig") or {}),
-        rules=tuple(map(Rule.of, webhook.get("rules") or ())),
+        address=WebhookAddress.from_client_config(webhook.get("clientConfig") or {}),
+        rules=tuple(map(AdmissionRule.from_object, webhook.get("rules") or ())),
         exact=webhook.get("matchPolicy") == "Exact",
-        namespaces=selector_of(webhook.get("namespaceSelector")),
-        objects=selector_of(webhook.get("objectSelector")),
-        conditions=tuple(each["expression"] for each in webhook.get("matchConditions") or ()),
+        namespaces=parse_selector_or_everything(webhook.get("namespaceSelector")),
+        objects=parse_selector_or_everything(webhook.get("objectSelector")),
+        conditions=tuple(condition["expression"] for condition in webhook.get("matchConditions") or ()),
         ignores_failure=webhook.get("failurePolicy") == "Ignore",
         timeout_seconds=webhook.get("timeoutSeconds") or 10,
         dry_run=webhook.get("sideEffects") in ("None", "NoneOnDryRun"),
         reinvoked=webhook.get("reinvocationPolicy") == "IfNeeded",
-        version=next((each for each in accepted if each in REVIEW_VERSIONS), ""),
+        version=next((version for version in accepted if version in REVIEW_VERSIONS), ""),
     )

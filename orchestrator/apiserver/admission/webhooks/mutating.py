@@ -10,73 +10,73 @@ from typing import Any
 
 import orjson
 
-from orchestrator.api.custom.catalog import Catalog
-from orchestrator.apimachinery.copying import deep
-from orchestrator.apiserver.admission.matching.reinvocation import Invoked
-from orchestrator.apiserver.admission.matching.request import old_of
-from orchestrator.apiserver.admission.matching.views import patched
-from orchestrator.apiserver.admission.webhooks.calling import Caller
-from orchestrator.apiserver.admission.webhooks.configurations import MUTATING, Invocation, Webhook
-from orchestrator.apiserver.admission.webhooks.refusals import nothing_to_change
-from orchestrator.apiserver.admission.webhooks.selection import Selection
+from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.apimachinery.copying import deep_copy
+from orchestrator.apiserver.admission.matching.reinvocation import ReinvocationState
+from orchestrator.apiserver.admission.matching.request import old_object_of
+from orchestrator.apiserver.admission.matching.views import apply_admission_patch
+from orchestrator.apiserver.admission.webhooks.calling import WebhookCaller
+from orchestrator.apiserver.admission.webhooks.configurations import MUTATING, Webhook, WebhookInvocation
+from orchestrator.apiserver.admission.webhooks.refusals import unexpected_patch_error
+from orchestrator.apiserver.admission.webhooks.selection import WebhookSelector
 from orchestrator.apiserver.writes.write import Write
 
 MUTATION, PATCH = "mutation.webhook.admission.k8s.io", "patch.webhook.admission.k8s.io"
 """Prefixes of audit annotations."""
 
 
-class Mutating:
-    """One per server."""
+class MutatingWebhookPlugin:
+    """The admission plugin that calls mutating webhooks. Each server has one."""
 
-    def __init__(self, selection: Selection, caller: Caller, kinds: Catalog) -> None:
+    def __init__(self, selection: WebhookSelector, caller: WebhookCaller, kinds: ResourceCatalog) -> None:
         self._selection = selection
         self._caller = caller
         self._kinds = kinds
 
-    def concerns(self, write: Write) -> bool:
-        return self._selection.concerns(MUTATING, write)
+    def applies_to(self, write: Write) -> bool:
+        return self._selection.has_matching_webhook(MUTATING, write)
 
-    def again(self, write: Write) -> bool:
+    def needs_reinvocation(self, write: Write) -> bool:
         """Whether a webhook has to run a second time."""
         invoked = write.invoked
         if invoked is None:
             return False
-        invoked.compare(write.new)
+        invoked.detect_changes(write.new)
         return bool(invoked.due)
 
     async def run(self, write: Write) -> None:
-        """The second run for a write calls only the webhooks that are due."""
+        """Call the mutating webhooks for a write. A second run calls only the webhooks that are due."""
         first = write.invoked is None
-        invoked = write.invoked = write.invoked or Invoked()
-        for each in self._selection.covering(MUTATING, write):
-            key = each.webhook.configuration, each.webhook.name
-            await self._selection.prepare(write, [each])
-            if (first or key in invoked.due) and self._selection.selects(write, each):
-                if await self._call(write, each, 0 if first else 1):
-                    invoked.changed()
-                if each.webhook.reinvoked:
+        invoked = write.invoked = write.invoked or ReinvocationState()
+        for invocation in self._selection.find_covering(MUTATING, write):
+            key = invocation.webhook.configuration, invocation.webhook.name
+            await self._selection.prepare_conversions(write, [invocation])
+            if (first or key in invoked.due) and self._selection.is_selected(write, invocation):
+                if await self._call_and_patch(write, invocation, 0 if first else 1):
+                    invoked.mark_object_changed()
+                if invocation.webhook.reinvoked:
                     invoked.unchanged.add(key)
-        invoked.last = deep(write.new) if first and invoked.unchanged else None
+        invoked.last = deep_copy(write.new) if first and invoked.unchanged else None
 
-    async def _call(self, write: Write, invocation: Invocation, turn: int) -> bool:
+    async def _call_and_patch(self, write: Write, invocation: WebhookInvocation, round_number: int) -> bool:
         """Call one webhook and apply its patch. Returns whether the object changed."""
-        webhook, view = invocation.webhook, self._selection.view
-        new, old = view(write, write.new, invocation), view(write, old_of(write), invocation)
-        place = f"round_{turn}_index_{webhook.index}"
+        webhook, view = invocation.webhook, self._selection.view_for_webhook
+        new, old = view(write, write.new, invocation), view(write, old_object_of(write), invocation)
+        place = f"round_{round_number}_index_{webhook.index}"
         open_key = f"failed-open.{MUTATION}/{place}"
-        given = await self._caller.ask(write, invocation, new, old, mutating=True, failed_open=open_key)
-        patch = None if given is None else given.patch
+        response = await self._caller.call_webhook(write, invocation, new, old, mutating=True, failed_open=open_key)
+        patch = None if response is None else response.patch
         changed = False
         if patch:
             if new is None:
-                raise nothing_to_change(webhook.name)
-            made = patched(self._kinds, new, patch, invocation.resource, write.call.subresource)
-            changed = made != new
-            write.new = await self._selection.requested(write, made)
-            write.annotate(f"{PATCH}/{place}", _annotation(webhook, patch=patch, patchType="JSONPatch"))
-        write.annotate(f"{MUTATION}/{place}", _annotation(webhook, mutated=changed))
+                raise unexpected_patch_error(webhook.name)
+            mutated = apply_admission_patch(self._kinds, new, patch, invocation.resource, write.call.subresource)
+            changed = mutated != new
+            write.new = await self._selection.convert_to_requested_version(write, mutated)
+            write.annotate(f"{PATCH}/{place}", _format_audit_annotation(webhook, patch=patch, patchType="JSONPatch"))
+        write.annotate(f"{MUTATION}/{place}", _format_audit_annotation(webhook, mutated=changed))
         return changed
 
 
-def _annotation(webhook: Webhook, **facts: Any) -> str:
-    return orjson.dumps({"configuration": webhook.configuration, "webhook": webhook.name, **facts}).decode()
+def _format_audit_annotation(webhook: Webhook, **fields: Any) -> str:
+    return orjson.dumps({"configuration": webhook.configuration, "webhook": webhook.name, **fields}).decode()

@@ -6,45 +6,48 @@ import random
 from collections.abc import Callable
 from functools import partial
 
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apiserver.admission.plugins import Plugin
-from orchestrator.apiserver.admission.webhooks.calling import Caller
+from orchestrator.apiserver.admission.webhooks.calling import WebhookCaller
 from orchestrator.apiserver.admission.webhooks.client import WebhookClient
-from orchestrator.apiserver.admission.webhooks.configurations import MUTATING, VALIDATING, Configurations
-from orchestrator.apiserver.admission.webhooks.mutating import Mutating
-from orchestrator.apiserver.admission.webhooks.selection import Selection
-from orchestrator.apiserver.admission.webhooks.validating import Validating
+from orchestrator.apiserver.admission.webhooks.configurations import MUTATING, VALIDATING, WebhookRegistry
+from orchestrator.apiserver.admission.webhooks.mutating import MutatingWebhookPlugin
+from orchestrator.apiserver.admission.webhooks.selection import WebhookSelector
+from orchestrator.apiserver.admission.webhooks.validating import ValidatingWebhookPlugin
 from orchestrator.apiserver.authorizer import Authorizer
-from orchestrator.apiserver.conversion.converter import Converter
-from orchestrator.apiserver.mirror import Mirror
+from orchestrator.apiserver.conversion.converter import WebhookConverter
+from orchestrator.apiserver.mirror import ObjectMirror
 
 
-class Webhooks:
+class WebhookAdmission:
     """The admission webhooks of one server. ``changed`` is called when the set of handled requests changes."""
 
     def __init__(
         self,
         client: WebhookClient,
-        converter: Converter,
-        mirror: Mirror,
-        kinds: Catalog,
+        converter: WebhookConverter,
+        mirror: ObjectMirror,
+        kinds: ResourceCatalog,
         authorizer: Authorizer,
         source: random.Random,
         changed: Callable[[], None],
     ) -> None:
-        configurations = Configurations(mirror, kinds, changed)
-        selection = Selection(configurations, mirror, kinds, authorizer, converter)
-        caller = Caller(client, source)
-        mutating, validating = Mutating(selection, caller, kinds), Validating(selection, caller)
-        self.plugins = (
+        configurations = WebhookRegistry(mirror, kinds, changed)
+        selection = WebhookSelector(configurations, mirror, kinds, authorizer, converter)
+        caller = WebhookCaller(client, source)
+        mutating, validating = (
+            MutatingWebhookPlugin(selection, caller, kinds),
+            ValidatingWebhookPlugin(selection, caller),
+        )
+        self.enabled_plugins = (
             Plugin(
                 "MutatingAdmissionWebhook",
                 mutating.run,
                 partial(configurations.covers_request, MUTATING),
                 mutates=True,
                 outside=True,
-                concerns=mutating.concerns,
-                again=mutating.again,
+                concerns=mutating.applies_to,
+                again=mutating.needs_reinvocation,
                 concerns_alike=partial(configurations.is_selection_cacheable, MUTATING),
             ),
             Plugin(
@@ -52,7 +55,7 @@ class Webhooks:
                 validating.run,
                 partial(configurations.covers_request, VALIDATING),
                 outside=True,
-                concerns=validating.concerns,
+                concerns=validating.applies_to,
                 concerns_alike=partial(configurations.is_selection_cacheable, VALIDATING),
             ),
         )

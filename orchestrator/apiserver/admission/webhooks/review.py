@@ -1,4 +1,4 @@
-"""``AdmissionReview``: the question to a webhook, and its answer. Pure."""
+"""Encodes the ``AdmissionReview`` request to a webhook, and parses its response. Pure."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from orchestrator.apiserver.admission.webhooks.refusals import CallFailed
 INVALID = "received invalid webhook response: "
 
 
-class Answer(msgspec.Struct, frozen=True):
+class AdmissionResponse(msgspec.Struct, frozen=True):
     """A valid response."""
 
     allowed: bool
@@ -46,13 +46,15 @@ class _Review(msgspec.Struct):
 _decode = msgspec.json.Decoder(_Review).decode
 
 
-def question(version: str, uid: str, request: Object, new: Any, old: Any) -> bytes:
+def encode_review_request(version: str, uid: str, request: Object, new: Any, old: Any) -> bytes:
     """The body of the call. ``new`` and ``old`` are objects, or their JSON as ``orjson.Fragment``."""
-    asked = {"uid": uid, **request, "object": new, "oldObject": old}
-    return orjson.dumps({"kind": "AdmissionReview", "apiVersion": f"admission.k8s.io/{version}", "request": asked})
+    admission_request = {"uid": uid, **request, "object": new, "oldObject": old}
+    return orjson.dumps(
+        {"kind": "AdmissionReview", "apiVersion": f"admission.k8s.io/{version}", "request": admission_request}
+    )
 
 
-def answer(body: bytes, version: str, uid: str, *, mutating: bool) -> Answer:
+def parse_review_response(body: bytes, version: str, uid: str, *, mutating: bool) -> AdmissionResponse:
     """Parse a webhook's response. Raises ``CallFailed`` if it is not a valid AdmissionReview for the request."""
     try:
         review = _decode(body)
@@ -67,10 +69,10 @@ def answer(body: bytes, version: str, uid: str, *, mutating: bool) -> Answer:
     _check_kind(review, version, strict=strict)
     patch = None
     if mutating:
-        patch = _patch(response, strict=strict)
+        patch = _decode_patch(response, strict=strict)
     elif strict:
         _check_unpatched(response)
-    return Answer(
+    return AdmissionResponse(
         response.allowed,
         patch,
         response.status,
@@ -83,13 +85,16 @@ def _check_kind(review: _Review, version: str, *, strict: bool) -> None:
     """Check the apiVersion and kind of a response. Unless ``strict``, both may be absent, as in the first version of
     the protocol."""
     expected = f"admission.k8s.io/{version}", "AdmissionReview"
-    found = review.apiVersion, review.kind
-    if found == expected or (not strict and found == ("", "")):
+    actual = review.apiVersion, review.kind
+    if actual == expected or (not strict and actual == ("", "")):
         return
-    raise CallFailed(f"{INVALID}expected webhook response of {_title(*expected)}, got {_title(*found)}")
+    raise CallFailed(
+        f"{INVALID}expected webhook response of {_format_group_version_kind(*expected)}, "
+        f"got {_format_group_version_kind(*actual)}"
+    )
 
 
-def _title(api_version: str, kind: str) -> str:
+def _format_group_version_kind(api_version: str, kind: str) -> str:
     return f"{api_version if '/' in api_version else '/' + api_version}, Kind={kind}"
 
 
@@ -99,7 +104,7 @@ def _check_unpatched(response: _Response) -> None:
             raise CallFailed(f"{INVALID}validating webhook may not return response.{name}")
 
 
-def _patch(response: _Response, *, strict: bool) -> Any:
+def _decode_patch(response: _Response, *, strict: bool) -> Any:
     patch, kind = response.patch, response.patchType
     if strict and patch and kind is None:
         raise CallFailed(f"{INVALID}webhook returned response.patch but not response.patchType")

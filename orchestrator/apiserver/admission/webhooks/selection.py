@@ -4,38 +4,38 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from orchestrator.api.custom.catalog import Catalog
+from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.admission.matching.access import decider
-from orchestrator.apiserver.admission.matching.conditions import meets
+from orchestrator.apiserver.admission.matching.access import make_access_checker
+from orchestrator.apiserver.admission.matching.conditions import evaluate_match_conditions
 from orchestrator.apiserver.admission.matching.request import (
-    describe,
-    is_admitted,
-    old_of,
+    build_admission_request,
+    old_object_of,
     operation_of,
+    skips_admission,
 )
-from orchestrator.apiserver.admission.matching.selectors import selects
-from orchestrator.apiserver.admission.matching.views import in_version, seen_as
-from orchestrator.apiserver.admission.webhooks.configurations import Configurations, Invocation
+from orchestrator.apiserver.admission.matching.selectors import matches_selectors
+from orchestrator.apiserver.admission.matching.views import convert_to_version, view_as_resource
+from orchestrator.apiserver.admission.webhooks.configurations import WebhookInvocation, WebhookRegistry
 from orchestrator.apiserver.authorizer import Authorizer
-from orchestrator.apiserver.conversion.converter import Converter
-from orchestrator.apiserver.conversion.views import is_foreign, prepare, view_of
-from orchestrator.apiserver.mirror import Mirror
+from orchestrator.apiserver.conversion.converter import WebhookConverter
+from orchestrator.apiserver.conversion.views import get_prepared_view, needs_webhook_conversion, prepare_views
+from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.writes.write import Write
 
 
-class Selection:
-    """One per server."""
+class WebhookSelector:
+    """Selects the webhooks that are called for a write. Each server has one."""
 
     def __init__(
         self,
-        configurations: Configurations,
-        mirror: Mirror,
-        kinds: Catalog,
+        configurations: WebhookRegistry,
+        mirror: ObjectMirror,
+        kinds: ResourceCatalog,
         authorizer: Authorizer,
-        converter: Converter,
+        converter: WebhookConverter,
     ) -> None:
         self._configurations = configurations
         self._mirror = mirror
@@ -43,56 +43,59 @@ class Selection:
         self._authorizer = authorizer
         self._converter = converter
 
-    def concerns(self, plural: str, write: Write) -> bool:
+    def has_matching_webhook(self, plural: str, write: Write) -> bool:
         """Whether any webhook of these configurations is to be called, or refuses the write by its conditions."""
         try:
-            return any(self.selects(write, each) for each in self.covering(plural, write))
+            return any(self.is_selected(write, invocation) for invocation in self.find_covering(plural, write))
         except errors.StatusError:
             return True
 
-    def covering(self, plural: str, write: Write) -> tuple[Invocation, ...]:
+    def find_covering(self, plural: str, write: Write) -> tuple[WebhookInvocation, ...]:
         """The webhooks whose rules cover the write."""
-        if is_admitted(write):
+        if skips_admission(write):
             return ()
         return self._configurations.find_matches(plural, operation_of(write), write.resource, write.call.subresource)
 
-    def selects(self, write: Write, invocation: Invocation) -> bool:
-        """Raises Forbidden if a match condition fails and the webhook's policy is to refuse then."""
-        return self._selects_labels(write, invocation) and (
+    def is_selected(self, write: Write, invocation: WebhookInvocation) -> bool:
+        """Whether the webhook's selectors and match conditions select the write.
+
+        Raises Forbidden if a match condition fails and the webhook's policy is to refuse then.
+        """
+        return self._matches_label_selectors(write, invocation) and (
             not invocation.webhook.conditions or self._meets_conditions(write, invocation)
         )
 
-    def _meets_conditions(self, write: Write, invocation: Invocation) -> bool:
+    def _meets_conditions(self, write: Write, invocation: WebhookInvocation) -> bool:
         values = {
-            "object": self.view(write, write.new, invocation),
-            "oldObject": self.view(write, old_of(write), invocation),
-            "request": describe(write, invocation.resource),
+            "object": self.view_for_webhook(write, write.new, invocation),
+            "oldObject": self.view_for_webhook(write, old_object_of(write), invocation),
+            "request": build_admission_request(write, invocation.resource),
         }
-        decide = decider(self._authorizer, write)
-        holds, problem = meets(invocation.webhook.conditions, values, decide)
-        if problem and not invocation.webhook.ignores_failure:
-            raise write.forbidden(problem)
+        decide = make_access_checker(self._authorizer, write)
+        holds, error = evaluate_match_conditions(invocation.webhook.conditions, values, decide)
+        if error and not invocation.webhook.ignores_failure:
+            raise write.build_forbidden_error(error)
         return holds
 
-    def view(self, write: Write, obj: Object | None, invocation: Invocation) -> Object | None:
-        """An object of the write in the version that the webhook's rules match. Raises ``StatusError`` if ``prepare``
-        has to convert it first."""
+    def view_for_webhook(self, write: Write, obj: Object | None, invocation: WebhookInvocation) -> Object | None:
+        """An object of the write in the version that the webhook's rules match. Raises ``StatusError`` if
+        ``prepare_conversions`` has to convert it first."""
         resource = invocation.resource
-        return seen_as(self._kinds, view_of(write, obj, resource), resource, write.call.subresource)
+        return view_as_resource(self._kinds, get_prepared_view(write, obj, resource), resource, write.call.subresource)
 
-    async def prepare(self, write: Write, invocations: Sequence[Invocation]) -> None:
+    async def prepare_conversions(self, write: Write, invocations: Sequence[WebhookInvocation]) -> None:
         """Convert the objects of the write to the versions that the selected webhooks expect, if the kind has a
         conversion webhook."""
         if isinstance(write.resource, CustomResource) and write.resource.webhook is not None:
-            chosen = (each for each in invocations if self._selects_labels(write, each))
+            selected = (invocation for invocation in invocations if self._matches_label_selectors(write, invocation))
             write.views = None  # plugins may have changed the object since the last conversion
-            await prepare(self._converter, write, [each.resource for each in chosen])
+            await prepare_views(self._converter, write, [invocation.resource for invocation in selected])
 
-    def _selects_labels(self, write: Write, invocation: Invocation) -> bool:
-        return selects(self._mirror, write, invocation.webhook.namespaces, invocation.webhook.objects)
+    def _matches_label_selectors(self, write: Write, invocation: WebhookInvocation) -> bool:
+        return matches_selectors(self._mirror, write, invocation.webhook.namespaces, invocation.webhook.objects)
 
-    async def requested(self, write: Write, obj: Object) -> Object:
+    async def convert_to_requested_version(self, write: Write, obj: Object) -> Object:
         """Convert an object that a webhook has mutated back to the version of the request."""
-        if isinstance(write.resource, CustomResource) and is_foreign(obj, write.resource):
+        if isinstance(write.resource, CustomResource) and needs_webhook_conversion(obj, write.resource):
             return (await self._converter.convert(write.resource, [obj]))[0]
-        return in_version(self._kinds, obj, write.resource)
+        return convert_to_version(self._kinds, obj, write.resource)

@@ -8,11 +8,11 @@ from collections.abc import Mapping
 from importlib.util import find_spec
 from pathlib import Path
 
-VARIABLE = "CONTAINER_RUNTIME_ENDPOINT"
+ENDPOINT_VARIABLE = "CONTAINER_RUNTIME_ENDPOINT"
 """The variable that ``crictl`` reads."""
-SOCKETS = (Path("/run/containerd/containerd.sock"), Path("/run/crio/crio.sock"))
-UNIX = "unix://"
-EXTRA = "pip install 'podium[cri]'"
+DEFAULT_SOCKETS = (Path("/run/containerd/containerd.sock"), Path("/run/crio/crio.sock"))
+UNIX_SCHEME = "unix://"
+INSTALL_COMMAND = "pip install 'podium[cri]'"
 
 
 def find_socket(endpoint: str = "", environment: Mapping[str, str] | None = None) -> Path | None:
@@ -20,13 +20,13 @@ def find_socket(endpoint: str = "", environment: Mapping[str, str] | None = None
 
     Raises ``ValueError`` for an endpoint that is no socket of this machine.
     """
-    endpoint = endpoint or (os.environ if environment is None else environment).get(VARIABLE, "")
+    endpoint = endpoint or (os.environ if environment is None else environment).get(ENDPOINT_VARIABLE, "")
     if endpoint:
-        path = endpoint.removeprefix(UNIX)
+        path = endpoint.removeprefix(UNIX_SCHEME)
         if not path.startswith("/"):
-            raise ValueError(f"expected a socket such as {UNIX}{SOCKETS[0]}, found {endpoint!r}")
+            raise ValueError(f"expected a socket such as {UNIX_SCHEME}{DEFAULT_SOCKETS[0]}, found {endpoint!r}")
         return Path(path)
-    return next((path for path in SOCKETS if is_usable(path)), None)
+    return next((path for path in DEFAULT_SOCKETS if is_usable(path)), None)
 
 
 def is_usable(path: Path) -> bool:

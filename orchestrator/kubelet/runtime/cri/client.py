@@ -16,10 +16,10 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 REQUEST_SECONDS = 120.0
 """Timeout of a request, like ``runtimeRequestTimeout`` of the Kubernetes kubelet."""
-ANSWER_SECONDS = 10.0
+HEALTH_CHECK_SECONDS = 10.0
 """Timeout of a health check."""
 IMAGE_CALLS = ("ListImages", "ImageStatus", "PullImage", "RemoveImage")
-NOTHING: Mapping[str, str] = {}
+NO_METADATA: Mapping[str, str] = {}
 
 Reply = TypeVar("Reply")
 
@@ -37,7 +37,7 @@ class CallFailure(RuntimeFailure):
         return self.status is Status.NOT_FOUND
 
     @property
-    def is_present(self) -> bool:
+    def already_exists(self) -> bool:
         """Whether the object to create exists already."""
         return self.status is Status.ALREADY_EXISTS
 
@@ -46,7 +46,7 @@ class CallFailure(RuntimeFailure):
         return self.status is Status.UNIMPLEMENTED
 
 
-class Client:
+class CriClient:
     """The connection to the runtime at ``socket``. After an error, the next call connects again."""
 
     def __init__(self, socket: Path) -> None:
@@ -68,30 +68,30 @@ class Client:
         *,
         reason: str,
         seconds: float | None = REQUEST_SECONDS,
-        metadata: Mapping[str, str] = NOTHING,
+        metadata: Mapping[str, str] = NO_METADATA,
     ) -> Reply:
         """Like ``call``, for a method of any gRPC service."""
-        with self._translated(reason):
+        with self._translate_errors(reason):
             method = UnaryUnaryMethod(self._channel, path, type(request), reply)
-            answer: Reply = await method(request, timeout=seconds, metadata=dict(metadata))
-            return answer
+            response: Reply = await method(request, timeout=seconds, metadata=dict(metadata))
+            return response
 
     async def stream(
-        self, path: str, request: Any, reply: type[Reply], *, reason: str, metadata: Mapping[str, str] = NOTHING
+        self, path: str, request: Any, reply: type[Reply], *, reason: str, metadata: Mapping[str, str] = NO_METADATA
     ) -> AsyncIterator[Reply]:
         """Yield the replies of a method that streams them."""
-        with self._translated(reason):
+        with self._translate_errors(reason):
             method = UnaryStreamMethod(self._channel, path, type(request), reply)
             async with method.open(metadata=dict(metadata)) as stream:
                 await stream.send_message(request, end=True)
-                async for one in stream:
-                    yield one
+                async for message in stream:
+                    yield message
 
-    async def send(
+    async def send_stream(
         self, path: str, requests: AsyncIterator[Any], last: Any, *, reason: str, metadata: Mapping[str, str]
     ) -> None:
         """Call a bidirectional streaming method that answers each request. ``last`` is sent after ``requests``."""
-        with self._translated(reason):
+        with self._translate_errors(reason):
             method = StreamStreamMethod(self._channel, path, type(last), api.Empty)
             async with method.open(metadata=dict(metadata)) as stream:
                 async for request in requests:
@@ -103,7 +103,9 @@ class Client:
     async def version(self) -> api.Version:
         """The name and version of the runtime. Raises ``CallFailure``, also if it does not serve CRI v1."""
         try:
-            return await self.call("Version", api.Empty(), api.Version, reason="EngineFailed", seconds=ANSWER_SECONDS)
+            return await self.call(
+                "Version", api.Empty(), api.Version, reason="EngineFailed", seconds=HEALTH_CHECK_SECONDS
+            )
         except CallFailure as failure:
             if not failure.is_unknown_method:
                 raise
@@ -114,11 +116,11 @@ class Client:
         self._channel.close()
 
     @contextlib.contextmanager
-    def _translated(self, reason: str) -> Iterator[None]:
+    def _translate_errors(self, reason: str) -> Iterator[None]:
         try:
             yield
-        except GRPCError as refusal:
-            raise CallFailure(reason, refusal.message or refusal.status.name, refusal.status) from refusal
+        except GRPCError as error:
+            raise CallFailure(reason, error.message or error.status.name, error.status) from error
         except TimeoutError as failure:
             text = f"the container runtime at {self.socket} did not answer in time"
             raise CallFailure(reason, text) from failure
@@ -127,9 +129,9 @@ class Client:
             raise CallFailure(reason, text) from failure
 
 
-async def problem_at(socket: Path) -> str:
+async def check_socket(socket: Path) -> str:
     """Why the runtime at ``socket`` cannot be used; "" if it can."""
-    client = Client(socket)
+    client = CriClient(socket)
     try:
         await client.version()
     except CallFailure as failure:

@@ -9,32 +9,34 @@ from collections.abc import AsyncIterator, Mapping
 from uuid import uuid4
 
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
-from orchestrator.kubelet.runtime.cri.client import CallFailure, Client
-from orchestrator.kubelet.runtime.cri.images import find
-from orchestrator.kubelet.runtime.cri.oci import Blob, OciImage, image_of
-from orchestrator.kubelet.runtime.docker.pause import archive
+from orchestrator.kubelet.runtime.cri.client import CallFailure, CriClient
+from orchestrator.kubelet.runtime.cri.images import find_image
+from orchestrator.kubelet.runtime.cri.oci import Blob, OciImage, single_layer_image
+from orchestrator.kubelet.runtime.docker.pause import build_pause_archive
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
-SERVICES = "/containerd.services"
+SERVICES_PREFIX = "/containerd.services"
 NAMESPACE = "k8s.io"
 """containerd's namespace for everything that CRI serves."""
-PLACE = {"containerd-namespace": NAMESPACE}
-EXIT = "/tasks/exit"
-TASKS = 'topic~="^/tasks/(start|exit)$",namespace==k8s.io'
+NAMESPACE_METADATA = {"containerd-namespace": NAMESPACE}
+EXIT_TOPIC = "/tasks/exit"
+TASK_EVENT_FILTER = 'topic~="^/tasks/(start|exit)$",namespace==k8s.io'
 CHUNK_BYTES = 1024 * 1024
-SEEN_SECONDS = 10.0
+IMPORT_VISIBLE_SECONDS = 10.0
 """How long CRI may take to notice an image that was imported into containerd."""
 POLL_SECONDS = 0.02
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 REASON = "ImportFailed"
 
 
-async def changed_tasks(client: Client) -> AsyncIterator[tuple[str, bool]]:
+async def watch_task_events(client: CriClient) -> AsyncIterator[tuple[str, bool]]:
     """Yield the id of each container or sandbox whose program started or ended, and whether it ended."""
-    path = f"{SERVICES}.events.v1.Events/Subscribe"
-    async for envelope in client.stream(path, api.Subscribe(filters=[TASKS]), api.Envelope, reason="EventsFailed"):
+    path = f"{SERVICES_PREFIX}.events.v1.Events/Subscribe"
+    async for envelope in client.stream(
+        path, api.Subscribe(filters=[TASK_EVENT_FILTER]), api.Envelope, reason="EventsFailed"
+    ):
         event = api.TaskEvent.FromString(envelope.event.value)
-        ended = envelope.topic == EXIT
+        ended = envelope.topic == EXIT_TOPIC
         # An exec process also causes an exit event, but its id differs from the container's.
         if not ended or event.id == event.container_id:
             yield event.container_id, ended
@@ -56,81 +58,85 @@ def image_folder(info: Mapping[str, str]) -> str:
         return "/var/lib/containers/storage"
 
 
-def manages_groups(info: Mapping[str, str]) -> bool:
+def manages_cgroups(info: Mapping[str, str]) -> bool:
     """Whether containerd manages control groups itself, and not through systemd, by its verbose status."""
     try:
         runtimes = json.loads(info["config"])["containerd"]["runtimes"]
-        return not any((one.get("options") or {}).get("SystemdCgroup") for one in runtimes.values())
+        return not any((runtime.get("options") or {}).get("SystemdCgroup") for runtime in runtimes.values())
     except (AttributeError, KeyError, TypeError, ValueError):
         return False
 
 
-async def ensure_sandbox_image(client: Client, name: str) -> bool:
+async def ensure_sandbox_image(client: CriClient, name: str) -> bool:
     """Give containerd Podium's own image for sandboxes under this name if it has none. Returns whether it did.
 
     With it, containerd need not pull an image to create sandboxes. Raises ``RuntimeFailure``.
     """
-    if (await find(client, name)).id:
+    if (await find_image(client, name)).id:
         return False
     architecture = ARCHITECTURES.get(platform.machine(), platform.machine())
-    await import_image(client, name, image_of(archive(architecture), architecture, {"Entrypoint": ["/pause"]}))
+    await import_image(
+        client, name, single_layer_image(build_pause_archive(architecture), architecture, {"Entrypoint": ["/pause"]})
+    )
     return True
 
 
-async def import_image(client: Client, name: str, image: OciImage) -> None:
+async def import_image(client: CriClient, name: str, image: OciImage) -> None:
     """Store an image and wait until CRI knows it. ``name`` is complete, with registry and tag."""
     lease = f"podium-{uuid4().hex}"
     # Without a lease, containerd may garbage collect the uploaded blobs before the image refers to them.
-    metadata = {**PLACE, "containerd-lease": lease}
+    metadata = {**NAMESPACE_METADATA, "containerd-lease": lease}
     labels = {"containerd.io/gc.expire": "2999-01-01T00:00:00Z"}
-    await _call(client, "leases.v1.Leases/Create", api.Lease(id=lease, labels=labels), PLACE)
+    await _call_service(client, "leases.v1.Leases/Create", api.Lease(id=lease, labels=labels), NAMESPACE_METADATA)
     try:
-        children = {f"containerd.io/gc.ref.content.{at}": one.digest for at, one in enumerate(image.parts)}
+        children = {f"containerd.io/gc.ref.content.{index}": blob.digest for index, blob in enumerate(image.parts)}
         for part in image.parts:
-            await _write(client, part, {}, metadata)
-        await _write(client, image.manifest, children, metadata)
+            await _upload_blob(client, part, {}, metadata)
+        await _upload_blob(client, image.manifest, children, metadata)
         media_type, digest, size, _ = image.manifest
         target = api.Descriptor(media_type=media_type, digest=digest, size=size)
-        made = api.CreateImage(image=api.ContainerdImage(name=name, target=target))
+        request = api.CreateImage(image=api.ContainerdImage(name=name, target=target))
         try:
-            await _call(client, "images.v1.Images/Create", made, metadata)
+            await _call_service(client, "images.v1.Images/Create", request, metadata)
         except CallFailure as failure:
-            if not failure.is_present:
+            if not failure.already_exists:
                 raise
-            await _call(client, "images.v1.Images/Update", made, metadata)
+            await _call_service(client, "images.v1.Images/Update", request, metadata)
     finally:
-        await _call(client, "leases.v1.Leases/Delete", api.Lease(id=lease), PLACE)
+        await _call_service(client, "leases.v1.Leases/Delete", api.Lease(id=lease), NAMESPACE_METADATA)
     try:
-        async with asyncio.timeout(SEEN_SECONDS):
-            while (await find(client, name)).id != image.parts[0].digest:  # noqa: ASYNC110
+        async with asyncio.timeout(IMPORT_VISIBLE_SECONDS):
+            while (await find_image(client, name)).id != image.parts[0].digest:  # noqa: ASYNC110
                 await asyncio.sleep(POLL_SECONDS)
     except TimeoutError:
         raise RuntimeFailure(REASON, f"containerd has image {name}, but does not offer it to pods") from None
 
 
-async def remove_name(client: Client, name: str) -> None:
+async def remove_image_name(client: CriClient, name: str) -> None:
     """Remove one name of an image. The image stays under its other names."""
-    await _call(client, "images.v1.Images/Delete", api.DeleteImage(name=name, sync=True), PLACE)
+    await _call_service(client, "images.v1.Images/Delete", api.DeleteImage(name=name, sync=True), NAMESPACE_METADATA)
 
 
-async def _call(client: Client, method: str, request: object, metadata: Mapping[str, str]) -> None:
-    await client.call_path(f"{SERVICES}.{method}", request, api.Empty, reason=REASON, metadata=metadata)
+async def _call_service(client: CriClient, method: str, request: object, metadata: Mapping[str, str]) -> None:
+    await client.call_path(f"{SERVICES_PREFIX}.{method}", request, api.Empty, reason=REASON, metadata=metadata)
 
 
-async def _write(client: Client, blob: Blob, labels: dict[str, str], metadata: Mapping[str, str]) -> None:
-    path, write, ref = f"{SERVICES}.content.v1.Content/Write", api.WriteContent, f"podium-{blob.digest}"
+async def _upload_blob(client: CriClient, blob: Blob, labels: dict[str, str], metadata: Mapping[str, str]) -> None:
+    path, write, ref = f"{SERVICES_PREFIX}.content.v1.Content/Write", api.WriteContent, f"podium-{blob.digest}"
 
-    async def pieces() -> AsyncIterator[api.WriteContent]:
+    async def write_requests() -> AsyncIterator[api.WriteContent]:
         with await asyncio.to_thread(blob.open) as file:
-            at = 0
+            offset = 0
             while data := await asyncio.to_thread(file.read, CHUNK_BYTES):
-                yield write(action=write.WRITE, ref=ref, total=blob.size, expected=blob.digest, offset=at, data=data)
-                at += len(data)
+                yield write(
+                    action=write.WRITE, ref=ref, total=blob.size, expected=blob.digest, offset=offset, data=data
+                )
+                offset += len(data)
 
     size, digest = blob.size, blob.digest
     commit = write(action=write.COMMIT, ref=ref, total=size, expected=digest, offset=size, labels=labels)
     try:
-        await client.send(path, pieces(), commit, reason=REASON, metadata=metadata)
+        await client.send_stream(path, write_requests(), commit, reason=REASON, metadata=metadata)
     except CallFailure as failure:
-        if not failure.is_present:
+        if not failure.already_exists:
             raise

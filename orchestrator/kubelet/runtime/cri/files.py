@@ -9,8 +9,8 @@ from pathlib import Path
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri.specification import log_name
 
-SANDBOX = "sandbox"
-SOCKET = "socket"
+SANDBOX_FILE = "sandbox"
+SOCKET_FILE = "socket"
 MAX_LOG_BYTES = 10 * 1024 * 1024
 """Size at which a new log file begins. One older file is kept."""
 MAX_MESSAGE_BYTES = 4096
@@ -19,17 +19,17 @@ MAX_MESSAGE_BYTES = 4096
 def store_socket(root: Path, socket: Path) -> None:
     """Save the path of the runtime's socket in ``root``, so that the pods can be removed without a configuration."""
     root.mkdir(parents=True, exist_ok=True)
-    (root / SOCKET).write_text(str(socket))
+    (root / SOCKET_FILE).write_text(str(socket))
 
 
 def store_sandbox(folder: Path, config: api.SandboxConfig) -> None:
     folder.mkdir(parents=True, exist_ok=True)
-    (folder / SANDBOX).write_bytes(config.SerializeToString())
+    (folder / SANDBOX_FILE).write_bytes(config.SerializeToString())
 
 
 def load_sandbox(folder: Path) -> api.SandboxConfig | None:
     try:
-        stored = (folder / SANDBOX).read_bytes()
+        stored = (folder / SANDBOX_FILE).read_bytes()
     except FileNotFoundError:
         return None
     config = api.SandboxConfig()
@@ -41,12 +41,12 @@ def message_file(folder: Path, name: str, attempt: int) -> Path:
     return folder / f"{name}.{attempt}.termination-log"
 
 
-def make_message(file: Path) -> None:
+def create_message_file(file: Path) -> None:
     file.touch()
     file.chmod(0o666)
 
 
-def read_message(file: Path) -> bytes:
+def read_termination_message(file: Path) -> bytes:
     try:
         with file.open("rb") as opened:
             return opened.read(MAX_MESSAGE_BYTES)
@@ -61,16 +61,16 @@ def store_seccomp(folder: Path, profile: str) -> str:
     return str(file)
 
 
-def older(log: Path) -> Path:
+def rotated_log_path(log: Path) -> Path:
     return log.with_name(f"{log.name}.1")
 
 
-def begin_log(log: Path) -> bool:
+def rotate_log_if_full(log: Path) -> bool:
     """Rotate the log if it is too large, and return whether it was rotated. The runtime must then reopen the log."""
     try:
         if log.stat().st_size < MAX_LOG_BYTES:
             return False
-        os.replace(log, older(log))
+        os.replace(log, rotated_log_path(log))
     except FileNotFoundError:
         return False
     return True
@@ -78,5 +78,5 @@ def begin_log(log: Path) -> bool:
 
 def remove_container_files(folder: Path, name: str, attempt: int) -> None:
     log = folder / log_name(name, attempt)
-    for file in (log, older(log), message_file(folder, name, attempt)):
+    for file in (log, rotated_log_path(log), message_file(folder, name, attempt)):
         file.unlink(missing_ok=True)

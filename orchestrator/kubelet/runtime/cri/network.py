@@ -16,32 +16,32 @@ from typing import Any, NamedTuple
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.firewall import allow_clients
 
-FILE = "99-podium.conflist"
+CONFIG_FILE = "99-podium.conflist"
 SUFFIXES = (".conf", ".conflist", ".json")
-PLUGINS = ("bridge", "host-local", "loopback")
-OPTIONAL = ("portmap", "firewall")
-USUAL_CONFIGURATION = "/etc/cni/net.d"
-USUAL_PROGRAMS = ("/usr/lib/cni", "/opt/cni/bin")
+REQUIRED_PLUGINS = ("bridge", "host-local", "loopback")
+OPTIONAL_PLUGINS = ("portmap", "firewall")
+DEFAULT_CONFIG_FOLDER = "/etc/cni/net.d"
+DEFAULT_PLUGIN_FOLDERS = ("/usr/lib/cni", "/opt/cni/bin")
 
 
-class Folders(NamedTuple):
+class CniFolders(NamedTuple):
     """Where a runtime looks for its CNI configuration and for plugins."""
 
     configuration: Path
     programs: tuple[Path, ...]
 
 
-def folders_of(info: Mapping[str, str]) -> Folders:
+def read_cni_folders(info: Mapping[str, str]) -> CniFolders:
     """The directories in the verbose status of containerd; for other runtimes the usual ones."""
     try:
-        found = json.loads(info.get("config", "{}")).get("cni") or {}
+        cni = json.loads(info.get("config", "{}")).get("cni") or {}
     except (AttributeError, ValueError):
-        found = {}
-    programs = found.get("binDirs") or [found["binDir"]] if found.get("binDir") else list(USUAL_PROGRAMS)
-    return Folders(Path(found.get("confDir") or USUAL_CONFIGURATION), tuple(map(Path, programs)))
+        cni = {}
+    programs = cni.get("binDirs") or [cni["binDir"]] if cni.get("binDir") else list(DEFAULT_PLUGIN_FOLDERS)
+    return CniFolders(Path(cni.get("confDir") or DEFAULT_CONFIG_FOLDER), tuple(map(Path, programs)))
 
 
-def write_configuration(folders: Folders, ipv6: ipaddress.IPv6Network | None = None) -> bool:
+def write_configuration(folders: CniFolders, ipv6: ipaddress.IPv6Network | None = None) -> bool:
     """Write Podium's CNI configuration unless a configuration exists. Returns whether it was written.
 
     ``ipv6`` is the IPv6 pod range of a dual-stack cluster. Podium's own file is rewritten if it lacks that range.
@@ -49,36 +49,36 @@ def write_configuration(folders: Folders, ipv6: ipaddress.IPv6Network | None = N
     """
     folder = folders.configuration
     try:
-        held = [file for file in folder.iterdir() if file.suffix in SUFFIXES] if folder.is_dir() else []
-        if held and not (ipv6 and held == [folder / FILE] and str(ipv6) not in held[0].read_text()):
+        existing = [file for file in folder.iterdir() if file.suffix in SUFFIXES] if folder.is_dir() else []
+        if existing and not (ipv6 and existing == [folder / CONFIG_FILE] and str(ipv6) not in existing[0].read_text()):
             return False
-        missing = [name for name in PLUGINS if not _is_installed(folders, name)]
+        missing = [name for name in REQUIRED_PLUGINS if not _is_installed(folders, name)]
         if missing:
-            places = ", ".join(map(str, folders.programs))
-            text = f"expected the CNI plugins {', '.join(missing)} in {places}; Debian has them in "
+            searched = ", ".join(map(str, folders.programs))
+            text = f"expected the CNI plugins {', '.join(missing)} in {searched}; Debian has them in "
             raise RuntimeFailure("NetworkNotReady", f"{text}containernetworking-plugins")
-        network = _network_in(held[0].read_text()) if held else _free_network(str(folder))
-        extra = [name for name in OPTIONAL if _is_installed(folders, name)]
+        network = _read_subnet(existing[0].read_text()) if existing else _find_free_network(str(folder))
+        extra = [name for name in OPTIONAL_PLUGINS if _is_installed(folders, name)]
         folder.mkdir(parents=True, exist_ok=True)
-        draft = folder / f".{FILE}"  # Runtimes watch the directory, and must not read half a file.
-        draft.write_text(json.dumps(configuration(str(folder), network, extra, ipv6), indent=2) + "\n")
-        draft.rename(folder / FILE)
+        temp_path = folder / f".{CONFIG_FILE}"  # Runtimes watch the directory, and must not read half a file.
+        temp_path.write_text(json.dumps(build_configuration(str(folder), network, extra, ipv6), indent=2) + "\n")
+        temp_path.rename(folder / CONFIG_FILE)
     except OSError as failure:
         raise RuntimeFailure("NetworkNotReady", f"cannot write a CNI configuration: {failure}") from failure
     return True
 
 
-def open_to_clients(folders: Folders) -> str:
+def open_to_clients(folders: CniFolders) -> str:
     """Let the clients of Services on other machines reach the pods, if their network is ours. Blocking.
 
-    Returns the problem, or "" on success.
+    Returns the error, or "" on success.
     """
     folder = folders.configuration
-    if not folder.is_dir() or [file.name for file in folder.iterdir() if file.suffix in SUFFIXES] != [FILE]:
+    if not folder.is_dir() or [file.name for file in folder.iterdir() if file.suffix in SUFFIXES] != [CONFIG_FILE]:
         return ""
-    ranges = json.loads((folder / FILE).read_text())["plugins"][0]["ipam"]["ranges"]
-    problems = [allow_clients(bridge_name(str(folder)), one["subnet"]) for [one] in ranges]
-    return next(filter(None, problems), "")
+    ranges = json.loads((folder / CONFIG_FILE).read_text())["plugins"][0]["ipam"]["ranges"]
+    errors = [allow_clients(bridge_name(str(folder)), address_range["subnet"]) for [address_range] in ranges]
+    return next(filter(None, errors), "")
 
 
 def bridge_name(folder: str) -> str:
@@ -86,12 +86,12 @@ def bridge_name(folder: str) -> str:
     return f"pdc{hashlib.sha256(folder.encode()).hexdigest()[:8]}"
 
 
-def configuration(
+def build_configuration(
     folder: str, network: ipaddress.IPv4Network, extra: list[str], ipv6: ipaddress.IPv6Network | None = None
 ) -> dict[str, Any]:
     addresses = {
         "type": "host-local",
-        "ranges": [[{"subnet": str(each)}] for each in (network, ipv6) if each],
+        "ranges": [[{"subnet": str(subnet)}] for subnet in (network, ipv6) if subnet],
         "routes": [{"dst": "0.0.0.0/0"}, *([{"dst": "::/0"}] if ipv6 else ())],
     }
     bridge = {
@@ -102,24 +102,29 @@ def configuration(
         "hairpinMode": True,
         "ipam": addresses,
     }
-    more = {"portmap": {"type": "portmap", "capabilities": {"portMappings": True}}, "firewall": {"type": "firewall"}}
-    plugins = [bridge, *(more[name] for name in extra)]
+    optional_plugins = {
+        "portmap": {"type": "portmap", "capabilities": {"portMappings": True}},
+        "firewall": {"type": "firewall"},
+    }
+    plugins = [bridge, *(optional_plugins[name] for name in extra)]
     return {"cniVersion": "0.4.0", "name": f"podium-{bridge_name(folder)}", "plugins": plugins}
 
 
-def _is_installed(folders: Folders, name: str) -> bool:
+def _is_installed(folders: CniFolders, name: str) -> bool:
     return any((folder / name).exists() for folder in folders.programs)
 
 
-def _network_in(text: str) -> ipaddress.IPv4Network:
+def _read_subnet(text: str) -> ipaddress.IPv4Network:
     """The subnet in a CNI configuration that Podium wrote. The bridge already uses it."""
     return ipaddress.IPv4Network(json.loads(text)["plugins"][0]["ipam"]["ranges"][0][0]["subnet"])
 
 
-def _free_network(owner: str) -> ipaddress.IPv4Network:
+def _find_free_network(owner: str) -> ipaddress.IPv4Network:
     from pyroute2 import IPRoute
 
-    from orchestrator.kubelet.runtime.process.bridge import POOL, PREFIX, free_network
+    from orchestrator.kubelet.runtime.process.bridge import POD_NETWORK_POOL, PREFIX_LENGTH, find_free_network
 
     with IPRoute() as netlink:
-        return free_network(netlink, POOL, PREFIX, int(hashlib.sha256(owner.encode()).hexdigest()[:8], 16))
+        return find_free_network(
+            netlink, POD_NETWORK_POOL, PREFIX_LENGTH, int(hashlib.sha256(owner.encode()).hexdigest()[:8], 16)
+        )

@@ -17,9 +17,9 @@ from collections.abc import Callable
 from functools import partial
 from typing import IO, Any, NamedTuple
 
-LAYER = "application/vnd.oci.image.layer.v1.tar"
-CONFIG = "application/vnd.oci.image.config.v1+json"
-MANIFEST = "application/vnd.oci.image.manifest.v1+json"
+LAYER_TYPE = "application/vnd.oci.image.layer.v1.tar"
+CONFIG_TYPE = "application/vnd.oci.image.config.v1+json"
+MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
 COMPRESSIONS = {b"\x1f\x8b": "+gzip", b"\x28\xb5\x2f\xfd": "+zstd"}
 """The suffix of a layer's type by its first bytes."""
 OPENERS: dict[bytes, Callable[[IO[bytes]], IO[bytes]]] = {
@@ -27,7 +27,7 @@ OPENERS: dict[bytes, Callable[[IO[bytes]], IO[bytes]]] = {
     b"BZh": bz2.BZ2File,
     b"\xfd7zXZ": lzma.LZMAFile,
 }
-LIST = "manifest.json"
+ARCHIVE_MANIFEST = "manifest.json"
 
 
 class Blob(NamedTuple):
@@ -43,46 +43,47 @@ class Blob(NamedTuple):
 
 
 class OciImage(NamedTuple):
-    """``names`` may be empty. The first one of ``parts`` is the configuration, whose digest is the image's id."""
+    """An image as OCI blobs. ``names`` may be empty. The first of ``parts`` is the configuration, whose digest is the
+    image's id."""
 
     manifest: Blob
     parts: tuple[Blob, ...]
     names: tuple[str, ...] = ()
 
 
-def blob_of(media_type: str, data: bytes) -> Blob:
+def make_blob(media_type: str, data: bytes) -> Blob:
     return Blob(media_type, f"sha256:{hashlib.sha256(data).hexdigest()}", len(data), lambda: io.BytesIO(data))
 
 
-def image_of(layer: bytes, architecture: str, settings: dict[str, Any]) -> OciImage:
+def single_layer_image(layer: bytes, architecture: str, settings: dict[str, Any]) -> OciImage:
     """An image of one layer, a tar archive. ``settings`` has fields such as ``Entrypoint`` and ``User``."""
-    root = blob_of(LAYER, layer)
+    root = make_blob(LAYER_TYPE, layer)
     document = {
         "architecture": architecture,
         "os": "linux",
         "config": settings,
         "rootfs": {"type": "layers", "diff_ids": [root.digest]},
     }
-    return _assembled(blob_of(CONFIG, _encode(document)), (root,))
+    return _assemble_image(make_blob(CONFIG_TYPE, _encode_json(document)), (root,))
 
 
-def _assembled(config: Blob, layers: tuple[Blob, ...], names: tuple[str, ...] = ()) -> OciImage:
+def _assemble_image(config: Blob, layers: tuple[Blob, ...], names: tuple[str, ...] = ()) -> OciImage:
     manifest = {
         "schemaVersion": 2,
-        "mediaType": MANIFEST,
+        "mediaType": MANIFEST_TYPE,
         "config": config.descriptor(),
         "layers": [layer.descriptor() for layer in layers],
     }
-    return OciImage(blob_of(MANIFEST, _encode(manifest)), (config, *layers), names)
+    return OciImage(make_blob(MANIFEST_TYPE, _encode_json(manifest)), (config, *layers), names)
 
 
-def _encode(document: dict[str, Any]) -> bytes:
+def _encode_json(document: dict[str, Any]) -> bytes:
     return json.dumps(document, separators=(",", ":")).encode()
 
 
-def unpacked(file: IO[bytes], scratch: IO[bytes]) -> IO[bytes]:
-    """``file``, or if it is compressed, its content decompressed into ``scratch``, because layers are read in any
-    order."""
+def decompress_archive(file: IO[bytes], scratch: IO[bytes]) -> IO[bytes]:
+    """Return ``file``, or if it is compressed, its content decompressed into ``scratch``, because layers are read in
+    any order."""
     start = file.read(8)
     file.seek(0)
     opener = next((open_file for magic, open_file in OPENERS.items() if start.startswith(magic)), None)
@@ -93,28 +94,28 @@ def unpacked(file: IO[bytes], scratch: IO[bytes]) -> IO[bytes]:
     return scratch
 
 
-def images_in(tar: tarfile.TarFile) -> list[OciImage]:
+def read_archive_images(tar: tarfile.TarFile) -> list[OciImage]:
     """The images of an archive of ``docker save``. Raises ``ValueError``, ``KeyError`` or ``tarfile.TarError``."""
-    listed = json.loads(_opened(tar, LIST).read())
-    return [_image(tar, one) for one in listed]
+    listed = json.loads(_open_member(tar, ARCHIVE_MANIFEST).read())
+    return [_read_image(tar, entry) for entry in listed]
 
 
-def _image(tar: tarfile.TarFile, described: dict[str, Any]) -> OciImage:
-    config = blob_of(CONFIG, _opened(tar, described["Config"]).read())
-    layers = tuple(_layer(tar, name) for name in described["Layers"])
-    return _assembled(config, layers, tuple(described.get("RepoTags") or ()))
+def _read_image(tar: tarfile.TarFile, entry: dict[str, Any]) -> OciImage:
+    config = make_blob(CONFIG_TYPE, _open_member(tar, entry["Config"]).read())
+    layers = tuple(_read_layer(tar, name) for name in entry["Layers"])
+    return _assemble_image(config, layers, tuple(entry.get("RepoTags") or ()))
 
 
-def _layer(tar: tarfile.TarFile, name: str) -> Blob:
-    with _opened(tar, name) as file:
+def _read_layer(tar: tarfile.TarFile, name: str) -> Blob:
+    with _open_member(tar, name) as file:
         start = file.read(4)
         file.seek(0)
         digest = hashlib.file_digest(file, "sha256").hexdigest()  # type: ignore[arg-type]
         suffix = next((suffix for magic, suffix in COMPRESSIONS.items() if start.startswith(magic)), "")
-        return Blob(f"{LAYER}{suffix}", f"sha256:{digest}", file.tell(), partial(_opened, tar, name))
+        return Blob(f"{LAYER_TYPE}{suffix}", f"sha256:{digest}", file.tell(), partial(_open_member, tar, name))
 
 
-def _opened(tar: tarfile.TarFile, name: str) -> IO[bytes]:
+def _open_member(tar: tarfile.TarFile, name: str) -> IO[bytes]:
     file = tar.extractfile(name)  # Follows links, which older engines save for layers that images share.
     if file is None:
         raise ValueError(f"{name} is no file")

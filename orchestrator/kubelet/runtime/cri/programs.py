@@ -17,12 +17,12 @@ PARENT, SESSION, STARTED = 1, 3, 19
 TICK_SECONDS = 1 / os.sysconf("SC_CLK_TCK")
 
 
-def now() -> float:
+def seconds_since_boot() -> float:
     """Seconds since boot, by the clock that the kernel uses for the start times of processes."""
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
-def is_inside(pid: int, container_id: str) -> bool:
+def is_in_container(pid: int, container_id: str) -> bool:
     """Whether ``pid``, as the runtime reported it, is a process on this machine that belongs to the container."""
     try:
         return pid > 0 and container_id in (PROC / str(pid) / "cgroup").read_text()
@@ -32,7 +32,7 @@ def is_inside(pid: int, container_id: str) -> bool:
 
 def send_signal(pid: int, container_id: str, name: str) -> bool:
     """Send a signal such as ``SIGUSR1`` to a container's first process. False if it is not on this machine."""
-    if not is_inside(pid, container_id):
+    if not is_in_container(pid, container_id):
         return False
     try:
         os.kill(pid, signal.Signals[name])
@@ -43,26 +43,26 @@ def send_signal(pid: int, container_id: str, name: str) -> bool:
     return True
 
 
-def end_program(first: int, container_id: str, command: list[str], began: float) -> None:
-    """Kill the program that exec started after ``began``. ``first`` is the container's first process."""
-    if not is_inside(first, container_id):
+def kill_exec_process(init_pid: int, container_id: str, command: list[str], exec_start: float) -> None:
+    """Kill the program that exec started after ``exec_start``. ``init_pid`` is the container's first process."""
+    if not is_in_container(init_pid, container_id):
         return
-    parent = stat_fields(first)[PARENT : PARENT + 1]
+    parent = stat_fields(init_pid)[PARENT : PARENT + 1]
     leaders = []
-    for pid in _processes():
+    for pid in _list_pids():
         fields = stat_fields(pid)
         # Each exec process leads its own session and has the same parent as the container's first process.
-        if not fields or fields[PARENT : PARENT + 1] != parent or int(fields[SESSION]) != pid or pid == first:
+        if not fields or fields[PARENT : PARENT + 1] != parent or int(fields[SESSION]) != pid or pid == init_pid:
             continue
         started = int(fields[STARTED]) * TICK_SECONDS
-        if started >= began - TICK_SECONDS and is_inside(pid, container_id):
-            leaders.append((_command(pid) != command, started, pid))
+        if started >= exec_start - TICK_SECONDS and is_in_container(pid, container_id):
+            leaders.append((_read_cmdline(pid) != command, started, pid))
     if leaders:
-        _end_session(min(leaders)[2])
+        _kill_session(min(leaders)[2])
 
 
-def _end_session(leader: int) -> None:
-    for pid in _processes():
+def _kill_session(leader: int) -> None:
+    for pid in _list_pids():
         fields = stat_fields(pid)
         if fields and int(fields[SESSION]) == leader:
             try:
@@ -71,11 +71,11 @@ def _end_session(leader: int) -> None:
                 continue
 
 
-def _processes() -> list[int]:
+def _list_pids() -> list[int]:
     return [int(name) for name in os.listdir(PROC) if name.isdigit()]
 
 
-def _command(pid: int) -> list[str]:
+def _read_cmdline(pid: int) -> list[str]:
     try:
         return Path(PROC / str(pid) / "cmdline").read_bytes().decode(errors="replace").split("\0")[:-1]
     except OSError:

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from actors.log import Log
-from orchestrator.client.node_images import Image
+from orchestrator.client.node_images import NodeImage
 from orchestrator.client.node_usage import MachineUsage
 from orchestrator.kubelet.runtime import pod_group
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
@@ -30,29 +30,36 @@ from orchestrator.kubelet.runtime.cri import (
     store,
     unpacking,
 )
-from orchestrator.kubelet.runtime.cri.client import ANSWER_SECONDS, CallFailure, Client
-from orchestrator.kubelet.runtime.cri.specification import CONTAINER, OWNER, POD_UID, STDIN_ONCE, STOP_SIGNAL, TTY
+from orchestrator.kubelet.runtime.cri.client import HEALTH_CHECK_SECONDS, CallFailure, CriClient
+from orchestrator.kubelet.runtime.cri.specification import (
+    CONTAINER_LABEL,
+    OWNER_LABEL,
+    POD_UID,
+    STDIN_ONCE,
+    STOP_SIGNAL,
+    TTY,
+)
 from orchestrator.kubelet.runtime.cri.streaming import PORT_PROTOCOL, open_session, port_streams, program_streams
-from orchestrator.kubelet.runtime.cri.support import SUPPORT, support_of
-from orchestrator.kubelet.runtime.cri.view import View
-from orchestrator.kubelet.runtime.cri.watcher import Watcher
+from orchestrator.kubelet.runtime.cri.support import SUPPORT, support_for_features
+from orchestrator.kubelet.runtime.cri.view import RuntimeView
+from orchestrator.kubelet.runtime.cri.watcher import RuntimeWatcher
 from orchestrator.kubelet.runtime.docker.mirrors import Mirrors
-from orchestrator.kubelet.runtime.docker.resources import limits
+from orchestrator.kubelet.runtime.docker.resources import cpu_and_memory_settings
 from orchestrator.kubelet.runtime.errors import ExecTimeout, NoSuchContainer, RuntimeFailure
 from orchestrator.kubelet.runtime.exec import MAX_EXEC_OUTPUT
 from orchestrator.kubelet.runtime.image_user import check_non_root
-from orchestrator.kubelet.runtime.process.figures import machine, machine_usage
+from orchestrator.kubelet.runtime.process.figures import machine_usage, read_machine_info
 from orchestrator.kubelet.runtime.process.logs import read_log
 from orchestrator.kubelet.runtime.runtime import (
     ContainerConfig,
-    ContainerFigures,
+    ContainerMetrics,
     ContainerSize,
     ExecResult,
     FindLogins,
     LogOptions,
-    Machine,
+    MachineInfo,
     Notify,
-    PodFigures,
+    PodMetrics,
     RuntimePod,
     Sandbox,
     SandboxConfig,
@@ -71,9 +78,10 @@ log = Log(name="orchestrator.kubelet")
 
 
 class CriRuntime:
-    """``owner`` consists of the data directory's id and the node's name. ``root`` holds the files of pods.
+    """The runtime of one node whose containers run in a CRI runtime.
 
-    ``ipv6`` is the IPv6 range of dual-stack pods in the CNI configuration that Podium writes.
+    ``owner`` consists of the data directory's id and the node's name. ``root`` holds the files of pods. ``ipv6`` is the
+    IPv6 range of dual-stack pods in the CNI configuration that Podium writes.
     """
 
     def __init__(
@@ -94,58 +102,58 @@ class CriRuntime:
         self.image_folder = ""
         self._importing = asyncio.Lock()
         self._limits_pods = False
-        self._opened: tuple[Client, View] | None = None
-        self._watcher: Watcher | None = None
+        self._connection: tuple[CriClient, RuntimeView] | None = None
+        self._watcher: RuntimeWatcher | None = None
         self._tasks: set[asyncio.Task[None]] = set()
 
     @property
-    def _client(self) -> Client:
-        return self._connected()[0]
+    def _client(self) -> CriClient:
+        return self._ensure_connected()[0]
 
     @property
-    def _view(self) -> View:
-        return self._connected()[1]
+    def _view(self) -> RuntimeView:
+        return self._ensure_connected()[1]
 
-    def _connected(self) -> tuple[Client, View]:
-        if self._opened is None:
-            client = Client(self._socket)
-            self._opened = client, View(client, self._owner, self._root)
-        return self._opened
+    def _ensure_connected(self) -> tuple[CriClient, RuntimeView]:
+        if self._connection is None:
+            client = CriClient(self._socket)
+            self._connection = client, RuntimeView(client, self._owner, self._root)
+        return self._connection
 
     async def start(self, notify: Notify) -> None:
         version = await self._client.version()
         self.name = version.runtime_name
         self._version = f"{version.runtime_name}://{version.runtime_version}"
-        status = await self._status()
-        await self._prepare(status)
-        self._limits_pods = containerd.manages_groups(status.info) and await asyncio.to_thread(pod_group.is_available)
+        status = await self._fetch_runtime_status()
+        await self._prepare_network_and_image(status)
+        self._limits_pods = containerd.manages_cgroups(status.info) and await asyncio.to_thread(pod_group.is_available)
         policy = status.features.supplemental_groups_policy
-        self.support = support_of(groups_policy=policy, pod_limits=self._limits_pods)
-        for listed in await self._view.containers():
+        self.support = support_for_features(groups_policy=policy, pod_limits=self._limits_pods)
+        for listed in await self._view.list_containers():
             if listed.state == api.CREATED:  # The daemon died between creating this container and starting it.
                 await self.remove_container(listed.id)
         if self._watcher is None:
-            self._watcher = Watcher(self._client, self._view, notify, self._check)
+            self._watcher = RuntimeWatcher(self._client, self._view, notify, self._check_health)
 
-    async def _status(self) -> api.Status:
+    async def _fetch_runtime_status(self) -> api.Status:
         return await self._client.call(
-            "Status", api.StatusRequest(verbose=True), api.Status, reason="EngineFailed", seconds=ANSWER_SECONDS
+            "Status", api.StatusRequest(verbose=True), api.Status, reason="EngineFailed", seconds=HEALTH_CHECK_SECONDS
         )
 
-    async def _prepare(self, status: api.Status) -> None:
+    async def _prepare_network_and_image(self, status: api.Status) -> None:
         """Provide the network of pods and the image of sandboxes if the runtime has none."""
         self._sandbox_image = containerd.sandbox_image(status.info)
         self.image_folder = containerd.image_folder(status.info)
         await self._ensure_sandbox_image()
-        self.problem = problem_of(status)
-        folders = network.folders_of(status.info)
-        outdated = self._ipv6 is not None and (folders.configuration / network.FILE).exists()
+        self.problem = describe_unready_conditions(status)
+        folders = network.read_cni_folders(status.info)
+        outdated = self._ipv6 is not None and (folders.configuration / network.CONFIG_FILE).exists()
         if outdated or _is_without_network(status):
-            await self._write_configuration(folders)
-        if problem := await asyncio.to_thread(network.open_to_clients, folders):
-            log.warning("other machines do not reach the Services", reason=problem)
+            await self._write_cni_configuration(folders)
+        if error := await asyncio.to_thread(network.open_to_clients, folders):
+            log.warning("other machines do not reach the Services", reason=error)
 
-    async def _write_configuration(self, folders: network.Folders) -> None:
+    async def _write_cni_configuration(self, folders: network.CniFolders) -> None:
         try:
             written = await asyncio.to_thread(network.write_configuration, folders, self._ipv6)
         except RuntimeFailure as failure:
@@ -156,16 +164,16 @@ class CriRuntime:
                 async with asyncio.timeout(NETWORK_SECONDS):
                     while self.problem:
                         await asyncio.sleep(POLL_SECONDS)
-                        self.problem = problem_of(await self._status())
+                        self.problem = describe_unready_conditions(await self._fetch_runtime_status())
 
-    async def _check(self) -> None:
+    async def _check_health(self) -> None:
         """Update ``problem`` from the runtime's status, and rotate the logs of containers."""
         before = self.problem
         try:
-            status = await self._status()
-            self.problem = problem_of(status)
+            status = await self._fetch_runtime_status()
+            self.problem = describe_unready_conditions(status)
             if _is_without_network(status):
-                await self._prepare(status)
+                await self._prepare_network_and_image(status)
             await self._rotate_logs()
         except RuntimeFailure as failure:
             self.problem = failure.message
@@ -173,10 +181,14 @@ class CriRuntime:
             log.warning("the container runtime changed", problem=self.problem or "none")
 
     async def _rotate_logs(self) -> None:
-        for listed in await self._view.containers():
-            file = self._folder(listed.labels) / specification.log_name(listed.metadata.name, listed.metadata.attempt)
-            if listed.state == api.RUNNING and await asyncio.to_thread(files.begin_log, file):
-                await self._call("ReopenContainerLog", api.ContainerId(container_id=listed.id), reason="LogFailed")
+        for listed in await self._view.list_containers():
+            file = self._pod_folder(listed.labels) / specification.log_name(
+                listed.metadata.name, listed.metadata.attempt
+            )
+            if listed.state == api.RUNNING and await asyncio.to_thread(files.rotate_log_if_full, file):
+                await self._call_ignoring_missing(
+                    "ReopenContainerLog", api.ContainerId(container_id=listed.id), reason="LogFailed"
+                )
 
     async def close(self) -> None:
         watcher, self._watcher = self._watcher, None
@@ -185,18 +197,18 @@ class CriRuntime:
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
-        opened, self._opened = self._opened, None
+        opened, self._connection = self._connection, None
         if opened is not None:
             opened[0].close()
 
-    async def machine(self) -> Machine:
-        return await asyncio.to_thread(machine, self._root, self._version)
+    async def machine(self) -> MachineInfo:
+        return await asyncio.to_thread(read_machine_info, self._root, self._version)
 
     async def pods(self) -> list[RuntimePod]:
-        return await self._view.pods()
+        return await self._view.list_pods()
 
     async def observe(self, uid: str) -> RuntimePod | None:
-        return next(iter(await self._view.pods(uid)), None)
+        return next(iter(await self._view.list_pods(uid)), None)
 
     async def _ensure_sandbox_image(self) -> None:
         async with self._importing:
@@ -208,47 +220,55 @@ class CriRuntime:
         folder = self._root / config.pod_uid
         size, group = config.sharing.size if self._limits_pods else None, ""
         if size is not None:
-            group = pod_group.group_of(config.pod_uid)
-            await asyncio.to_thread(pod_group.make_group, config.pod_uid, size)
+            group = pod_group.cgroup_path(config.pod_uid)
+            await asyncio.to_thread(pod_group.create_cgroup, config.pod_uid, size)
         sandbox = specification.sandbox_config(self._owner, config, str(folder), group)
         await asyncio.to_thread(files.store_sandbox, folder, sandbox)
         request = api.RunSandbox(config=sandbox, runtime_handler=config.sharing.handler)
         try:
-            made = await self._client.call("RunPodSandbox", request, api.SandboxId, reason="SandboxFailed")
+            created = await self._client.call("RunPodSandbox", request, api.SandboxId, reason="SandboxFailed")
         except RuntimeFailure:
             await self._remove_sandboxes(config.pod_uid, only_failed=True)
             raise
         if self._watcher is not None:
-            self._watcher.add(made.pod_sandbox_id, config.pod_uid)
+            self._watcher.add(created.pod_sandbox_id, config.pod_uid)
         pod = await self.observe(config.pod_uid)
         if pod is None or pod.sandbox is None:
             raise RuntimeFailure("SandboxFailed", f"the sandbox of pod {config.pod_uid} has disappeared")
         return pod.sandbox
 
     async def stop_sandbox(self, pod_uid: str) -> None:
-        for sandbox in await self._view.sandboxes(pod_uid):
-            await self._call("StopPodSandbox", api.SandboxId(pod_sandbox_id=sandbox.id), reason="RemoveFailed")
+        for sandbox in await self._view.list_sandboxes(pod_uid):
+            await self._call_ignoring_missing(
+                "StopPodSandbox", api.SandboxId(pod_sandbox_id=sandbox.id), reason="RemoveFailed"
+            )
 
     async def _remove_sandboxes(self, pod_uid: str, *, only_failed: bool = False) -> None:
         """Remove a pod's sandboxes with their containers.
 
         A sandbox that failed to start blocks its name until removed.
         """
-        used = {one.pod_sandbox_id for one in await self._view.containers(pod_uid)} if only_failed else ()
-        for sandbox in await self._view.sandboxes(pod_uid):
+        used = (
+            {container.pod_sandbox_id for container in await self._view.list_containers(pod_uid)} if only_failed else ()
+        )
+        for sandbox in await self._view.list_sandboxes(pod_uid):
             if only_failed and (sandbox.state == api.READY or sandbox.id in used):
                 continue
             for method in ("StopPodSandbox", "RemovePodSandbox"):
-                await self._call(method, api.SandboxId(pod_sandbox_id=sandbox.id), reason="RemoveFailed")
+                await self._call_ignoring_missing(
+                    method, api.SandboxId(pod_sandbox_id=sandbox.id), reason="RemoveFailed"
+                )
 
     async def remove_pod(self, pod_uid: str) -> None:
         await self._remove_sandboxes(pod_uid)
-        for container in await self._view.containers(pod_uid):  # Containers whose sandbox was removed by hand.
-            await self._call("RemoveContainer", api.ContainerId(container_id=container.id), reason="RemoveFailed")
+        for container in await self._view.list_containers(pod_uid):  # Containers whose sandbox was removed by hand.
+            await self._call_ignoring_missing(
+                "RemoveContainer", api.ContainerId(container_id=container.id), reason="RemoveFailed"
+            )
         await asyncio.to_thread(shutil.rmtree, self._root / pod_uid, True)
-        await asyncio.to_thread(pod_group.remove_group, pod_uid)
+        await asyncio.to_thread(pod_group.remove_cgroup, pod_uid)
 
-    async def _call(self, method: str, request: Any, *, reason: str) -> None:
+    async def _call_ignoring_missing(self, method: str, request: Any, *, reason: str) -> None:
         """Call a method without a reply. It is no error if its object is gone."""
         try:
             await self._client.call(method, request, api.Empty, reason=reason)
@@ -257,22 +277,22 @@ class CriRuntime:
                 raise
 
     async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str:
-        return await images.ensure(self._client, image, policy, logins, self._mirrors)
+        return await images.ensure_image(self._client, image, policy, logins, self._mirrors)
 
     async def image_store(self) -> str:
         return f"cri {self._socket}"
 
-    async def images(self) -> list[Image]:
-        return await images.listed(self._client)
+    async def images(self) -> list[NodeImage]:
+        return await images.list_images(self._client)
 
     async def load_images(self, archive: AsyncIterator[bytes]) -> list[str]:
-        return await store.load(self._client, archive, self._root)
+        return await store.load_images(self._client, archive, self._root)
 
     async def remove_image(self, name: str) -> None:
-        await store.remove(self._client, name)
+        await store.remove_image(self._client, name)
 
     async def unpack_image(self, image_id: str, folder: Path) -> None:
-        await unpacking.unpack(self._client, image_id, folder)
+        await unpacking.unpack_image(self._client, image_id, folder)
 
     async def create_container(self, pod_uid: str, config: ContainerConfig) -> str:
         pod, folder = await self.observe(pod_uid), self._root / pod_uid
@@ -280,7 +300,7 @@ class CriRuntime:
         if pod is None or pod.sandbox is None or not pod.sandbox.ready or sandbox is None:
             raise RuntimeFailure("SandboxNotReady", f"pod {pod_uid} has no ready sandbox")
         message = files.message_file(folder, config.name, config.attempt)
-        await asyncio.to_thread(files.make_message, message)
+        await asyncio.to_thread(files.create_message_file, message)
         profile = config.confinement.seccomp
         has_file = profile not in ("", specification.UNCONFINED)
         request = specification.container_config(
@@ -288,26 +308,28 @@ class CriRuntime:
             config,
             message_file=str(message),
             seccomp_file=await asyncio.to_thread(files.store_seccomp, folder, profile) if has_file else "",
-            target=next((one.id for one in reversed(pod.containers) if one.name == config.target), ""),
+            target=next(
+                (container.id for container in reversed(pod.containers) if container.name == config.target), ""
+            ),
         )
         if config.user is None and (config.non_root or config.group is not None):
-            await self._set_user(request, config)
-        made = await self._client.call(
+            await self._set_image_user(request, config)
+        created = await self._client.call(
             "CreateContainer",
             api.CreateContainer(pod_sandbox_id=pod.sandbox.id, config=request, sandbox_config=sandbox),
             api.ContainerId,
             reason="CreateContainerError",
         )
         if self._watcher is not None:
-            self._watcher.add(made.container_id, pod_uid)
-        return made.container_id
+            self._watcher.add(created.container_id, pod_uid)
+        return created.container_id
 
-    async def _set_user(self, request: api.ContainerConfig, config: ContainerConfig) -> None:
+    async def _set_image_user(self, request: api.ContainerConfig, config: ContainerConfig) -> None:
         """Set the image's user in the request, because CRI accepts a group only together with a user.
 
         Raises ``RuntimeFailure`` if the user violates ``runAsNonRoot``.
         """
-        user = await images.user_of(self._client, config.image_id)
+        user = await images.image_user(self._client, config.image_id)
         if config.non_root:
             check_non_root(user, config.name)
         security = request.linux.security_context
@@ -322,24 +344,24 @@ class CriRuntime:
             request = api.ContainerId(container_id=container_id)
             await self._client.call("StartContainer", request, api.Empty, reason="RunContainerError")
         except CallFailure:
-            if (await self._view.status(container_id)).state != api.EXITED:
+            if (await self._view.fetch_status(container_id)).state != api.EXITED:
                 raise
 
     async def stop_container(self, container_id: str) -> None:
         with contextlib.suppress(NoSuchContainer):
-            reply = await self._view.described(container_id, verbose=True)
+            reply = await self._view.fetch_status_reply(container_id, verbose=True)
             if reply.status.state != api.RUNNING:
                 return
-            wanted, pid = reply.status.annotations[STOP_SIGNAL], reading.pid_of(reply.info)
-            if not wanted or not await asyncio.to_thread(programs.send_signal, pid, container_id, wanted):
-                self._spawn(self._stop(container_id), f"cri stop {container_id[:12]}")
+            stop_signal, pid = reply.status.annotations[STOP_SIGNAL], reading.read_pid(reply.info)
+            if not stop_signal or not await asyncio.to_thread(programs.send_signal, pid, container_id, stop_signal):
+                self._spawn_task(self._request_stop(container_id), f"cri stop {container_id[:12]}")
 
-    def _spawn(self, work: Coroutine[Any, Any, None], name: str) -> None:
+    def _spawn_task(self, work: Coroutine[Any, Any, None], name: str) -> None:
         task = asyncio.create_task(work, name=name)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    async def _stop(self, container_id: str) -> None:
+    async def _request_stop(self, container_id: str) -> None:
         """Send the stop signal. The call lasts until the container has ended."""
         try:
             request = api.StopContainer(container_id=container_id, timeout=GRACE_SECONDS)
@@ -349,28 +371,34 @@ class CriRuntime:
                 log.warning("a container could not be stopped", container=container_id, reason=failure.message)
 
     async def kill_container(self, container_id: str) -> None:
-        await self._call("StopContainer", api.StopContainer(container_id=container_id), reason="KillFailed")
+        await self._call_ignoring_missing(
+            "StopContainer", api.StopContainer(container_id=container_id), reason="KillFailed"
+        )
 
     async def resize_container(self, container_id: str, size: ContainerSize) -> None:
-        request = api.UpdateContainer(container_id=container_id, linux=specification.translated(limits(size)))
+        request = api.UpdateContainer(
+            container_id=container_id, linux=specification.to_cri_resources(cpu_and_memory_settings(size))
+        )
         await self._client.call("UpdateContainerResources", request, api.Empty, reason="ResizeFailed")
 
     async def resize_pod(self, pod_uid: str, size: ContainerSize) -> None:
         if self._limits_pods:
-            await asyncio.to_thread(pod_group.resize_group, pod_uid, size)
+            await asyncio.to_thread(pod_group.resize_cgroup, pod_uid, size)
 
     async def remove_container(self, container_id: str) -> None:
         with contextlib.suppress(NoSuchContainer):
-            status = await self._view.status(container_id)
-            await self._call("RemoveContainer", api.ContainerId(container_id=container_id), reason="RemoveFailed")
-            folder, made = self._folder(status.labels), status.metadata
-            await asyncio.to_thread(files.remove_container_files, folder, made.name, made.attempt)
+            status = await self._view.fetch_status(container_id)
+            await self._call_ignoring_missing(
+                "RemoveContainer", api.ContainerId(container_id=container_id), reason="RemoveFailed"
+            )
+            folder, metadata = self._pod_folder(status.labels), status.metadata
+            await asyncio.to_thread(files.remove_container_files, folder, metadata.name, metadata.attempt)
 
-    def _folder(self, labels: Any) -> Path:
+    def _pod_folder(self, labels: Any) -> Path:
         return self._root / str(labels[POD_UID])
 
     async def exec(self, container_id: str, command: list[str], timeout: float) -> ExecResult:
-        began = programs.now()
+        exec_start = programs.seconds_since_boot()
         request = api.ExecSync(container_id=container_id, cmd=command)
         call = self._client.call("ExecSync", request, api.ExecSyncReply, reason="ExecFailed", seconds=None)
         task = asyncio.create_task(call, name=f"cri exec {container_id[:12]}")
@@ -378,7 +406,7 @@ class CriRuntime:
             if not (await asyncio.wait((task,), timeout=timeout))[0]:
                 # Kill the program and its children before the call is cancelled: the runtime would kill the program
                 # only.
-                await self._end_program(container_id, command, began)
+                await self._kill_exec_process(container_id, command, exec_start)
                 raise ExecTimeout(command, timeout)
             reply = task.result()
         finally:
@@ -386,80 +414,84 @@ class CriRuntime:
             await asyncio.gather(task, return_exceptions=True)
         return ExecResult(reply.exit_code, (reply.stdout + reply.stderr)[:MAX_EXEC_OUTPUT])
 
-    async def _end_program(self, container_id: str, command: list[str], began: float) -> None:
+    async def _kill_exec_process(self, container_id: str, command: list[str], exec_start: float) -> None:
         with contextlib.suppress(NoSuchContainer):
-            first = reading.pid_of((await self._view.described(container_id, verbose=True)).info)
-            await asyncio.to_thread(programs.end_program, first, container_id, command, began)
+            init_pid = reading.read_pid((await self._view.fetch_status_reply(container_id, verbose=True)).info)
+            await asyncio.to_thread(programs.kill_exec_process, init_pid, container_id, command, exec_start)
 
     async def open_exec(self, container_id: str, command: list[str], *, tty: bool, stdin: bool) -> Session:
-        began = programs.now()
+        exec_start = programs.seconds_since_boot()
         request = api.Exec(container_id=container_id, cmd=command, tty=tty, stdin=stdin, stdout=True, stderr=not tty)
         url = (await self._client.call("Exec", request, api.Url, reason="ExecFailed")).url
         session = await open_session(url, program_streams(tty=tty, stdin=stdin))
-        session.end = lambda: self._end_program(container_id, command, began)
+        session.on_abort = lambda: self._kill_exec_process(container_id, command, exec_start)
         return session
 
     async def attach(self, container_id: str, *, stdin: bool) -> Session:
-        notes = (await self._view.status(container_id)).annotations
-        tty = bool(notes[TTY])
+        annotations = (await self._view.fetch_status(container_id)).annotations
+        tty = bool(annotations[TTY])
         request = api.Attach(container_id=container_id, stdin=stdin, tty=tty, stdout=True, stderr=not tty)
         url = (await self._client.call("Attach", request, api.Url, reason="AttachFailed")).url
         session = await open_session(url, program_streams(tty=tty, stdin=stdin))
 
-        async def code() -> int:
-            return (await self._view.container(container_id)).exit_code
+        async def fetch_exit_code() -> int:
+            return (await self._view.fetch_container(container_id)).exit_code
 
-        session.code, session.keeps_input = code, not notes[STDIN_ONCE]
+        session.get_exit_code, session.keeps_input = fetch_exit_code, not annotations[STDIN_ONCE]
         return session
 
     async def network_pid(self, pod_uid: str) -> int | None:
-        sandbox = await self._ready_sandbox(pod_uid)
+        sandbox = await self._ready_sandbox_id(pod_uid)
         request = api.SandboxId(pod_sandbox_id=sandbox, verbose=True)
         reply = await self._client.call("PodSandboxStatus", request, api.SandboxStatusReply, reason="EngineFailed")
-        pid = reading.pid_of(reply.info)
-        return pid if await asyncio.to_thread(programs.is_inside, pid, sandbox) else None
+        pid = reading.read_pid(reply.info)
+        return pid if await asyncio.to_thread(programs.is_in_container, pid, sandbox) else None
 
     async def open_localhost(self, pod_uid: str, port: int) -> Session:
-        request = api.PortForward(pod_sandbox_id=await self._ready_sandbox(pod_uid), port=[port])
+        request = api.PortForward(pod_sandbox_id=await self._ready_sandbox_id(pod_uid), port=[port])
         url = (await self._client.call("PortForward", request, api.Url, reason="PortForwardFailed")).url
         return await open_session(url, port_streams(port), PORT_PROTOCOL)
 
-    async def _ready_sandbox(self, pod_uid: str) -> str:
-        for sandbox in await self._view.sandboxes(pod_uid):
+    async def _ready_sandbox_id(self, pod_uid: str) -> str:
+        for sandbox in await self._view.list_sandboxes(pod_uid):
             if sandbox.state == api.READY:
                 return sandbox.id
         raise NoSuchContainer(f"the sandbox of pod {pod_uid}")
 
     async def logs(self, container_id: str, options: LogOptions) -> AsyncIterator[bytes]:
-        found = await self._view.container(container_id)
-        file = self._root / found.pod_uid / specification.log_name(found.name, found.attempt)
-        async for piece in read_log(file, options, lambda: self._view.is_running(container_id)):
-            yield piece
+        container = await self._view.fetch_container(container_id)
+        file = self._root / container.pod_uid / specification.log_name(container.name, container.attempt)
+        async for chunk in read_log(file, options, lambda: self._view.is_running(container_id)):
+            yield chunk
 
     async def disk_bytes(self, container_id: str) -> int:
-        found = await self._stats(api.StatsFilter(id=container_id))
-        return found[0].writable_layer.used_bytes.value if found else 0
+        stats = await self._list_container_stats(api.StatsFilter(id=container_id))
+        return stats[0].writable_layer.used_bytes.value if stats else 0
 
     async def machine_usage(self) -> MachineUsage | None:
         return await asyncio.to_thread(machine_usage, self._root)
 
-    async def figures(self) -> list[PodFigures]:
-        found: dict[str, list[ContainerFigures]] = {}
-        for stats in await self._stats(api.StatsFilter(label_selector={OWNER: self._owner})):
-            if stats.HasField("cpu") and stats.attributes.labels[CONTAINER]:
+    async def collect_stats(self) -> list[PodMetrics]:
+        by_pod: dict[str, list[ContainerMetrics]] = {}
+        for stats in await self._list_container_stats(api.StatsFilter(label_selector={OWNER_LABEL: self._owner})):
+            if stats.HasField("cpu") and stats.attributes.labels[CONTAINER_LABEL]:
                 started = self._view.started_at(stats.attributes.id)
-                found.setdefault(stats.attributes.labels[POD_UID], []).append(reading.read_figures(stats, started))
-        return [PodFigures(uid, tuple(containers)) for uid, containers in found.items()]
+                by_pod.setdefault(stats.attributes.labels[POD_UID], []).append(reading.read_stats(stats, started))
+        return [PodMetrics(uid, tuple(containers)) for uid, containers in by_pod.items()]
 
-    async def _stats(self, wanted: api.StatsFilter) -> list[api.Stats]:
-        request = api.ListStats(filter=wanted)
+    async def _list_container_stats(self, stats_filter: api.StatsFilter) -> list[api.Stats]:
+        request = api.ListStats(filter=stats_filter)
         return list((await self._client.call("ListContainerStats", request, api.StatsList, reason="StatsFailed")).stats)
 
 
-def problem_of(status: api.Status) -> str:
+def describe_unready_conditions(status: api.Status) -> str:
     """Why the runtime cannot run pods; "" if it can."""
-    return "; ".join(f"{one.type} is false: {one.message}" for one in status.status.conditions if not one.status)
+    return "; ".join(
+        f"{condition.type} is false: {condition.message}"
+        for condition in status.status.conditions
+        if not condition.status
+    )
 
 
 def _is_without_network(status: api.Status) -> bool:
-    return any(one.type == "NetworkReady" and not one.status for one in status.status.conditions)
+    return any(condition.type == "NetworkReady" and not condition.status for condition in status.status.conditions)

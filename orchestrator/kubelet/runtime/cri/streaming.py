@@ -10,7 +10,14 @@ from urllib.parse import urlsplit
 
 import orjson
 
-from orchestrator.forwarding.spdy import Connection, Data, GoneAway, Pinged, SpdyError, StreamReset
+from orchestrator.forwarding.spdy import (
+    DataReceived,
+    GoAwayReceived,
+    PingReceived,
+    SpdyConnection,
+    SpdyError,
+    StreamReset,
+)
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 PROTOCOL = "v4.channel.k8s.io"
@@ -19,58 +26,58 @@ CONNECT_SECONDS = 10.0
 READ_BYTES = 64 * 1024
 CHANNELS = {"stdout": 1, "data": 1, "stderr": 2}
 """For each SPDY stream type, the channel number under which a session passes on its output."""
-INPUTS = ("stdin", "data")
+INPUT_STREAMS = ("stdin", "data")
 
 
 class StreamedSession:
     """A session with a program, or with a port. ``open_session`` makes it.
 
-    ``code`` gives the exit status after the end if the runtime does not send it. ``end`` is called when the session is
-    closed before its end.
+    ``get_exit_code`` gives the exit status after the end if the runtime does not send it. ``on_abort`` is called when
+    the session is closed before its end.
     """
 
     def __init__(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, streams: Sequence[Mapping[str, str]]
     ) -> None:
-        self.code: Callable[[], Awaitable[int]] | None = None
-        self.end: Callable[[], Awaitable[None]] | None = None
+        self.get_exit_code: Callable[[], Awaitable[int]] | None = None
+        self.on_abort: Callable[[], Awaitable[None]] | None = None
         self.keeps_input = False
         """Whether ``close_input`` does nothing, because the runtime would end the session."""
         self._reader = reader
         self._writer = writer
-        self._spdy = Connection()
+        self._spdy = SpdyConnection()
         self._names = {2 * number + 1: headers["streamtype"] for number, headers in enumerate(streams)}
         self._numbers = {name: number for number, name in self._names.items()}
         for number, headers in zip(self._names, streams, strict=True):
-            writer.write(self._spdy.open(number, headers))
+            writer.write(self._spdy.syn_stream_frame(number, headers))
         self._result = b""
         self._ended = False
 
     async def write(self, data: bytes) -> None:
-        await self._send(next(name for name in INPUTS if name in self._numbers), data)
+        await self._send_data(next(name for name in INPUT_STREAMS if name in self._numbers), data)
 
     async def close_input(self) -> None:
-        name = next((name for name in INPUTS if name in self._numbers), "")
+        name = next((name for name in INPUT_STREAMS if name in self._numbers), "")
         if name and not self.keeps_input:
-            await self._send(name, b"", last=True)
+            await self._send_data(name, b"", last=True)
 
     async def resize(self, columns: int, rows: int) -> None:
         if "resize" in self._numbers:
-            await self._send("resize", orjson.dumps({"Width": columns, "Height": rows}))
+            await self._send_data("resize", orjson.dumps({"Width": columns, "Height": rows}))
 
-    async def _send(self, name: str, data: bytes, *, last: bool = False) -> None:
-        self._writer.write(self._spdy.data(self._numbers[name], data, last=last))
+    async def _send_data(self, name: str, data: bytes, *, last: bool = False) -> None:
+        self._writer.write(self._spdy.data_frame(self._numbers[name], data, last=last))
         await self._writer.drain()
 
     async def output(self) -> AsyncIterator[tuple[int, bytes]]:
         open_streams = set(self._names) - {self._numbers.get(name) for name in ("stdin", "resize")}
         while open_streams and not self._ended:
-            received = await self._receive()
+            received = await self._read_socket()
             if not received:
                 break
             for event in self._spdy.receive(received):
                 match event:
-                    case Data(stream=stream, data=data, ended=ended):
+                    case DataReceived(stream=stream, data=data, ended=ended):
                         channel = CHANNELS.get(self._names.get(stream, ""))
                         if channel is None:
                             self._result += data
@@ -80,13 +87,13 @@ class StreamedSession:
                             open_streams.discard(stream)
                     case StreamReset(stream=stream):
                         open_streams.discard(stream)
-                    case Pinged(frame=frame):
+                    case PingReceived(frame=frame):
                         self._writer.write(frame)
-                    case GoneAway():
+                    case GoAwayReceived():
                         self._ended = True
         self._ended = True
 
-    async def _receive(self) -> bytes:
+    async def _read_socket(self) -> bytes:
         try:
             return await self._reader.read(READ_BYTES)
         except ConnectionError:
@@ -97,11 +104,11 @@ class StreamedSession:
         if not self._ended:
             async for _ in self.output():
                 pass
-        return await self.code() if self.code is not None else exit_status(self._result)
+        return await self.get_exit_code() if self.get_exit_code is not None else exit_status(self._result)
 
     async def close(self) -> None:
-        if not self._ended and self.end is not None:
-            await self.end()
+        if not self._ended and self.on_abort is not None:
+            await self.on_abort()
         self._writer.close()
 
 
@@ -118,7 +125,7 @@ async def open_session(url: str, streams: Sequence[Mapping[str, str]], protocol:
             port = parts.port or (443 if context else 80)
             reader, writer = await asyncio.open_connection(parts.hostname, port, ssl=context)
             try:
-                await _upgrade(reader, writer, parts, protocol)
+                await _upgrade_to_spdy(reader, writer, parts, protocol)
             except BaseException:
                 writer.close()
                 raise
@@ -127,12 +134,14 @@ async def open_session(url: str, streams: Sequence[Mapping[str, str]], protocol:
     return StreamedSession(reader, writer, streams)
 
 
-async def _upgrade(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, parts: Any, protocol: str) -> None:
+async def _upgrade_to_spdy(
+    reader: asyncio.StreamReader, writer: asyncio.StreamWriter, parts: Any, protocol: str
+) -> None:
     path = parts.path + (f"?{parts.query}" if parts.query else "")
     head = f"POST {path} HTTP/1.1\r\nHost: {parts.netloc}\r\nContent-Length: 0\r\nConnection: Upgrade\r\n"
     writer.write(f"{head}Upgrade: SPDY/3.1\r\nX-Stream-Protocol-Version: {protocol}\r\n\r\n".encode())
-    answer = await reader.readuntil(b"\r\n\r\n")
-    status = answer.split(b"\r\n", 1)[0].decode(errors="replace")
+    response = await reader.readuntil(b"\r\n\r\n")
+    status = response.split(b"\r\n", 1)[0].decode(errors="replace")
     if " 101 " not in status:
         raise ConnectionError(f"expected a change to SPDY, found {status!r}")
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import msgspec
 
 from orchestrator.kubelet.runtime.docker.support import SUPPORT as DOCKER
-from orchestrator.kubelet.support import Support
+from orchestrator.kubelet.support import RuntimeSupport
 
 GROUPS_POLICY = "securityContext.supplementalGroupsPolicy"
-SUPPORT = Support(
+SUPPORT = RuntimeSupport(
     served=DOCKER.served,
     refused={
         "hostUsers": "user namespaces are not set up for pods",
@@ -27,11 +27,13 @@ SUPPORT = Support(
 )
 
 
-def support_of(*, groups_policy: bool, pod_limits: bool) -> Support:
+def support_for_features(*, groups_policy: bool, pod_limits: bool) -> RuntimeSupport:
     """The supported fields.
 
     ``groups_policy`` says that the runtime implements ``supplementalGroupsPolicy``, ``pod_limits`` that pods have their
     own control groups.
     """
-    refused = {path: why for path, why in SUPPORT.refused.items() if not (groups_policy and path == GROUPS_POLICY)}
+    refused = {
+        path: reason for path, reason in SUPPORT.refused.items() if not (groups_policy and path == GROUPS_POLICY)
+    }
     return msgspec.structs.replace(SUPPORT, refused=refused, unenforced={} if pod_limits else SUPPORT.unenforced)

@@ -8,51 +8,56 @@ from pathlib import Path
 from typing import Any
 
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
-from orchestrator.kubelet.runtime.cri.client import CallFailure, Client
-from orchestrator.kubelet.runtime.cri.containerd import ARCHITECTURES, PLACE, SERVICES
+from orchestrator.kubelet.runtime.cri.client import CallFailure, CriClient
+from orchestrator.kubelet.runtime.cri.containerd import ARCHITECTURES, NAMESPACE_METADATA, SERVICES_PREFIX
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 REASON = "FailedMount"
 
 
-async def unpack(client: Client, image: str, folder: Path) -> None:
+async def unpack_image(client: CriClient, image: str, folder: Path) -> None:
     """Write the files of an image to ``folder``.
 
     ``image`` is a CRI image id, which containerd also accepts as a name. Raises ``RuntimeFailure``.
     """
     try:
-        found = await _call(client, "images.v1.Images/Get", api.ImageName(name=image), api.NamedImage)
+        reply = await _call_service(client, "images.v1.Images/Get", api.ImageName(name=image), api.NamedImage)
     except CallFailure as failure:
         if failure.is_unknown_method:
             raise RuntimeFailure(REASON, "image volumes need containerd; CRI has no method for them") from failure
         raise
-    manifest = await _document(client, found.image.target.digest)
+    manifest = await _read_json_blob(client, reply.image.target.digest)
     if "manifests" in manifest:
-        manifest = await _document(client, chosen(manifest["manifests"], platform.machine()))
-    place = api.ApplyLayer.Place(type="bind", source=str(folder), options=["rbind", "rw"])
+        manifest = await _read_json_blob(client, choose_platform_manifest(manifest["manifests"], platform.machine()))
+    mount = api.ApplyLayer.Place(type="bind", source=str(folder), options=["rbind", "rw"])
     for layer in manifest["layers"]:
         diff = api.Descriptor(media_type=layer["mediaType"], digest=layer["digest"], size=layer["size"])
-        await _call(client, "diff.v1.Diff/Apply", api.ApplyLayer(diff=diff, mounts=[place]), api.Empty)
+        await _call_service(client, "diff.v1.Diff/Apply", api.ApplyLayer(diff=diff, mounts=[mount]), api.Empty)
 
 
-def chosen(manifests: list[dict[str, Any]], machine: str) -> str:
+def choose_platform_manifest(manifests: list[dict[str, Any]], machine: str) -> str:
     """The digest of the manifest for this kind of machine. Raises ``RuntimeFailure`` if there is none."""
     wanted = ("linux", ARCHITECTURES.get(machine, machine))
-    for one in manifests:
-        system = one.get("platform") or {}
+    for manifest in manifests:
+        system = manifest.get("platform") or {}
         if (system.get("os"), system.get("architecture")) == wanted:
-            return str(one["digest"])
+            return str(manifest["digest"])
     raise RuntimeFailure(REASON, f"the image has no files for {'/'.join(wanted)}")
 
 
-async def _call(client: Client, method: str, request: Any, reply: Any) -> Any:
+async def _call_service(client: CriClient, method: str, request: Any, reply: Any) -> Any:
     # Large layers take longer than other requests.
-    return await client.call_path(f"{SERVICES}.{method}", request, reply, reason=REASON, seconds=None, metadata=PLACE)
+    return await client.call_path(
+        f"{SERVICES_PREFIX}.{method}", request, reply, reason=REASON, seconds=None, metadata=NAMESPACE_METADATA
+    )
 
 
-async def _document(client: Client, digest: str) -> dict[str, Any]:
+async def _read_json_blob(client: CriClient, digest: str) -> dict[str, Any]:
     """A JSON document in containerd's store."""
-    path, request = f"{SERVICES}.content.v1.Content/Read", api.ReadContent(digest=digest)
-    pieces = [one.data async for one in client.stream(path, request, api.ContentPiece, reason=REASON, metadata=PLACE)]
-    read: dict[str, Any] = json.loads(b"".join(pieces))
-    return read
+    path, request = f"{SERVICES_PREFIX}.content.v1.Content/Read", api.ReadContent(digest=digest)
+    chunks = [
+        message.data
+        async for message in client.stream(path, request, api.ContentPiece, reason=REASON, metadata=NAMESPACE_METADATA)
+    ]
+    document: dict[str, Any] = json.loads(b"".join(chunks))
+    return document

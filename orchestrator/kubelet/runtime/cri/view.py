@@ -8,11 +8,11 @@ from pathlib import Path
 
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri import files, reading
-from orchestrator.kubelet.runtime.cri.client import CallFailure, Client
+from orchestrator.kubelet.runtime.cri.client import CallFailure, CriClient
 from orchestrator.kubelet.runtime.cri.specification import (
-    CONTAINER,
+    CONTAINER_LABEL,
     MESSAGE_FROM_LOG,
-    OWNER,
+    OWNER_LABEL,
     POD_NAME,
     POD_NAMESPACE,
     POD_UID,
@@ -23,126 +23,138 @@ from orchestrator.kubelet.runtime.process.logs import read_log
 from orchestrator.kubelet.runtime.runtime import (
     FALLBACK_BYTES,
     FALLBACK_LINES,
-    Container,
     LogOptions,
+    RunState,
+    RuntimeContainer,
     RuntimePod,
     Sandbox,
-    State,
 )
 
-FAILED = "EngineFailed"
+ENGINE_FAILED = "EngineFailed"
 
 
-class View:
-    """``owner`` is the label of the node's pods. Sandbox and container details that no longer change are cached."""
+class RuntimeView:
+    """Reads the pods of one node from the runtime.
 
-    def __init__(self, client: Client, owner: str, root: Path) -> None:
+    ``owner`` is the label of the node's pods. Sandbox and container details that no longer change are cached.
+    """
+
+    def __init__(self, client: CriClient, owner: str, root: Path) -> None:
         self._client = client
         self._owner = owner
         self._root = root
         self._addresses: dict[str, tuple[str, str]] = {}
         """The two IP addresses of each sandbox, by its id. The second is "" if there is only one."""
-        self._containers: dict[str, Container] = {}
+        self._containers: dict[str, RuntimeContainer] = {}
 
-    async def sandboxes(self, uid: str = "") -> list[api.Sandbox]:
+    async def list_sandboxes(self, uid: str = "") -> list[api.Sandbox]:
         """All sandboxes, or those of a pod, oldest first."""
-        request = api.ListSandboxes(filter=api.SandboxFilter(label_selector=self._labels(uid)))
-        listed = (await self._client.call("ListPodSandbox", request, api.Sandboxes, reason=FAILED)).items
-        return sorted(listed, key=lambda one: one.created_at)
+        request = api.ListSandboxes(filter=api.SandboxFilter(label_selector=self._label_selector(uid)))
+        listed = (await self._client.call("ListPodSandbox", request, api.Sandboxes, reason=ENGINE_FAILED)).items
+        return sorted(listed, key=lambda sandbox: sandbox.created_at)
 
-    async def containers(self, uid: str = "") -> list[api.Container]:
-        request = api.ListContainers(filter=api.ContainerFilter(label_selector=self._labels(uid)))
-        listed = (await self._client.call("ListContainers", request, api.Containers, reason=FAILED)).containers
-        return sorted(listed, key=lambda one: one.created_at)
+    async def list_containers(self, uid: str = "") -> list[api.Container]:
+        request = api.ListContainers(filter=api.ContainerFilter(label_selector=self._label_selector(uid)))
+        listed = (await self._client.call("ListContainers", request, api.Containers, reason=ENGINE_FAILED)).containers
+        return sorted(listed, key=lambda container: container.created_at)
 
-    def _labels(self, uid: str) -> dict[str, str]:
-        return {OWNER: self._owner, **({POD_UID: uid} if uid else {})}
+    def _label_selector(self, uid: str) -> dict[str, str]:
+        return {OWNER_LABEL: self._owner, **({POD_UID: uid} if uid else {})}
 
-    async def pods(self, uid: str = "") -> list[RuntimePod]:
-        sandboxes, containers = await asyncio.gather(self.sandboxes(uid), self.containers(uid))
+    async def list_pods(self, uid: str = "") -> list[RuntimePod]:
+        sandboxes, containers = await asyncio.gather(self.list_sandboxes(uid), self.list_containers(uid))
         if not uid:
-            self._forget({one.id for one in sandboxes}, {one.id for one in containers})
-        latest = {one.labels[POD_UID]: one for one in sandboxes}
-        marks = {one.labels[POD_UID]: one.labels for one in containers}
-        marks |= {one.labels[POD_UID]: one.labels for one in sandboxes}
-        grouped: dict[str, list[Container]] = {found: [] for found in marks}
+            self._prune_cache({entry.id for entry in sandboxes}, {entry.id for entry in containers})
+        latest = {entry.labels[POD_UID]: entry for entry in sandboxes}
+        labels_by_pod = {entry.labels[POD_UID]: entry.labels for entry in containers}
+        labels_by_pod |= {entry.labels[POD_UID]: entry.labels for entry in sandboxes}
+        grouped: dict[str, list[RuntimeContainer]] = {pod_uid: [] for pod_uid in labels_by_pod}
         for listed in containers:
-            if (container := await self._container(listed)) is not None:
+            if (container := await self._read_container_cached(listed)) is not None:
                 grouped[container.pod_uid].append(container)
         return [
             RuntimePod(
-                found,
+                pod_uid,
                 labels[POD_NAMESPACE],
                 labels[POD_NAME],
-                await self._sandbox(latest[found]) if found in latest else None,
-                tuple(grouped[found]),
+                await self._read_sandbox(latest[pod_uid]) if pod_uid in latest else None,
+                tuple(grouped[pod_uid]),
             )
-            for found, labels in marks.items()
+            for pod_uid, labels in labels_by_pod.items()
         ]
 
-    def _forget(self, sandboxes: set[str], containers: set[str]) -> None:
+    def _prune_cache(self, sandboxes: set[str], containers: set[str]) -> None:
         """Drop the cached details of all sandboxes and containers except those with these ids."""
-        self._addresses = {one: ip for one, ip in self._addresses.items() if one in sandboxes}
-        self._containers = {one: seen for one, seen in self._containers.items() if one in containers}
+        self._addresses = {sandbox_id: ip for sandbox_id, ip in self._addresses.items() if sandbox_id in sandboxes}
+        self._containers = {
+            container_id: container
+            for container_id, container in self._containers.items()
+            if container_id in containers
+        }
 
-    async def _sandbox(self, listed: api.Sandbox) -> Sandbox:
+    async def _read_sandbox(self, listed: api.Sandbox) -> Sandbox:
         if listed.id not in self._addresses:
             request = api.SandboxId(pod_sandbox_id=listed.id)
-            reply = await self._client.call("PodSandboxStatus", request, api.SandboxStatusReply, reason=FAILED)
-            self._addresses[listed.id] = reading.addresses_of(reply.status.network)
+            reply = await self._client.call("PodSandboxStatus", request, api.SandboxStatusReply, reason=ENGINE_FAILED)
+            self._addresses[listed.id] = reading.sandbox_addresses(reply.status.network)
         return reading.read_sandbox(listed, *self._addresses[listed.id])
 
-    async def _container(self, listed: api.Container) -> Container | None:
+    async def _read_container_cached(self, listed: api.Container) -> RuntimeContainer | None:
         """The state of a listed container, from the cache if unchanged; None if it was removed since the listing."""
-        seen = self._containers.get(listed.id)
-        if seen is not None and seen.state is reading.STATES.get(listed.state, State.EXITED) is not State.CREATED:
-            return seen
+        cached = self._containers.get(listed.id)
+        if (
+            cached is not None
+            and cached.state is reading.STATES.get(listed.state, RunState.EXITED) is not RunState.CREATED
+        ):
+            return cached
         try:
-            return await self.container(listed.id)
+            return await self.fetch_container(listed.id)
         except NoSuchContainer:
             return None
 
-    async def status(self, container_id: str) -> api.ContainerStatus:
-        """Raises ``NoSuchContainer``."""
-        return (await self.described(container_id)).status
+    async def fetch_status(self, container_id: str) -> api.ContainerStatus:
+        """Fetch the CRI status of a container. Raises ``NoSuchContainer``."""
+        return (await self.fetch_status_reply(container_id)).status
 
-    async def described(self, container_id: str, *, verbose: bool = False) -> api.ContainerStatusReply:
+    async def fetch_status_reply(self, container_id: str, *, verbose: bool = False) -> api.ContainerStatusReply:
         request = api.ContainerStatusRequest(container_id=container_id, verbose=verbose)
         try:
-            return await self._client.call("ContainerStatus", request, api.ContainerStatusReply, reason=FAILED)
+            return await self._client.call("ContainerStatus", request, api.ContainerStatusReply, reason=ENGINE_FAILED)
         except CallFailure as failure:
             if failure.is_missing:
                 raise NoSuchContainer(container_id) from failure
             raise
 
-    async def container(self, container_id: str) -> Container:
+    async def fetch_container(self, container_id: str) -> RuntimeContainer:
         """Ask for the current state of a container. Raises ``NoSuchContainer``."""
-        status = await self.status(container_id)
-        message = await self._message(status) if status.state == api.EXITED else ""
-        found = self._containers[container_id] = reading.read_container(status, message)
-        return found
+        status = await self.fetch_status(container_id)
+        message = await self._read_termination_message(status) if status.state == api.EXITED else ""
+        container = self._containers[container_id] = reading.read_container(status, message)
+        return container
 
     async def refresh(self, identifier: str) -> None:
         """Fetch the state of a cached container again. Ids that are not in the cache are ignored."""
         if identifier in self._containers:
             with contextlib.suppress(RuntimeFailure):
-                await self.container(identifier)
+                await self.fetch_container(identifier)
 
     def is_running(self, container_id: str) -> bool:
         """Whether the container was running when its state was last fetched."""
-        seen = self._containers.get(container_id)
-        return seen is not None and seen.state is State.RUNNING
+        cached = self._containers.get(container_id)
+        return cached is not None and cached.state is RunState.RUNNING
 
     def started_at(self, container_id: str) -> float:
-        seen = self._containers.get(container_id)
-        return seen.started_at if seen is not None else 0.0
+        cached = self._containers.get(container_id)
+        return cached.started_at if cached is not None else 0.0
 
-    async def _message(self, status: api.ContainerStatus) -> str:
+    async def _read_termination_message(self, status: api.ContainerStatus) -> str:
         """The termination message of an ended container."""
-        folder, name = self._root / status.labels[POD_UID], status.labels[CONTAINER]
-        text = await asyncio.to_thread(files.read_message, files.message_file(folder, name, status.metadata.attempt))
+        folder, name = self._root / status.labels[POD_UID], status.labels[CONTAINER_LABEL]
+        text = await asyncio.to_thread(
+            files.read_termination_message, files.message_file(folder, name, status.metadata.attempt)
+        )
         if not text and status.exit_code and status.annotations[MESSAGE_FROM_LOG]:
             log = folder / log_name(name, status.metadata.attempt)
             options = LogOptions(tail_lines=FALLBACK_LINES)
-            text = b"".join([piece async for piece in read_log(log, options, lambda: False)])[-FALLBACK_BYTES:]
+            text = b"".join([chunk async for chunk in read_log(log, options, lambda: False)])[-FALLBACK_BYTES:]
         return text.decode(errors="replace")

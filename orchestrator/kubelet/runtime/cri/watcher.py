@@ -7,10 +7,10 @@ from collections.abc import Awaitable, Callable
 
 from actors.log import Log
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
-from orchestrator.kubelet.runtime.cri.client import CallFailure, Client
-from orchestrator.kubelet.runtime.cri.containerd import changed_tasks
+from orchestrator.kubelet.runtime.cri.client import CallFailure, CriClient
+from orchestrator.kubelet.runtime.cri.containerd import watch_task_events
 from orchestrator.kubelet.runtime.cri.specification import POD_UID
-from orchestrator.kubelet.runtime.cri.view import View
+from orchestrator.kubelet.runtime.cri.view import RuntimeView
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Notify
 
@@ -30,20 +30,25 @@ NEW, MISSED = -1, -2
 log = Log(name="orchestrator.kubelet")
 
 
-class Watcher:
-    """``check`` is called before each comparison, every second while the runtime does not answer."""
+class RuntimeWatcher:
+    """Reports changed pods, by containerd's events and by periodic comparison.
 
-    def __init__(self, client: Client, view: View, notify: Notify, check: Callable[[], Awaitable[None]]) -> None:
+    ``check`` is called before each comparison, every second while the runtime does not answer.
+    """
+
+    def __init__(
+        self, client: CriClient, view: RuntimeView, notify: Notify, check: Callable[[], Awaitable[None]]
+    ) -> None:
         self._client = client
         self._view = view
         self._notify = notify
-        self._check = check
+        self._check_health = check
         self._interval = CHECK_SECONDS
         self._states: dict[str, tuple[str, int]] = {}
         """The pod uid and the last known state of each container and sandbox, by its id."""
         self._tasks = {
-            asyncio.create_task(self._listen(), name="cri events"),
-            asyncio.create_task(self._compare_always(), name="cri health"),
+            asyncio.create_task(self._follow_events(), name="cri events"),
+            asyncio.create_task(self._compare_periodically(), name="cri health"),
         }
 
     def add(self, identifier: str, pod_uid: str) -> None:
@@ -55,66 +60,71 @@ class Watcher:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    async def _listen(self) -> None:
-        is_told = False
+    async def _follow_events(self) -> None:
+        is_logged = False
         while True:
             try:
-                async for identifier, ended in changed_tasks(self._client):
-                    is_told = False
+                async for identifier, ended in watch_task_events(self._client):
+                    is_logged = False
                     if identifier in self._states and not ended:
                         self._notify(self._states[identifier][0])
                     elif identifier in self._states:
-                        task = asyncio.create_task(self._settle(identifier), name=f"cri change {identifier[:12]}")
+                        task = asyncio.create_task(
+                            self._await_exit_and_notify(identifier), name=f"cri change {identifier[:12]}"
+                        )
                         self._tasks.add(task)
                         task.add_done_callback(self._tasks.discard)
             except CallFailure as failure:
                 if failure.is_unknown_method:
                     self._interval = POLL_SECONDS
                     return
-                if not is_told:
+                if not is_logged:
                     log.warning("the runtime's events broke off", reason=failure.message)
-                is_told = True
+                is_logged = True
             await asyncio.sleep(REOPEN_SECONDS)
-            await self._check()
-            await self._compare()
+            await self._check_health()
+            await self._notify_changed_pods()
 
-    async def _settle(self, identifier: str) -> None:
+    async def _await_exit_and_notify(self, identifier: str) -> None:
         """Poll a container or sandbox that has exited, and report its pod as soon as CRI shows the exit."""
         pod_uid, _ = self._states[identifier]
         for delay in SETTLE_SECONDS:
             await asyncio.sleep(delay)
             try:
-                now = (await self._current(pod_uid)).get(identifier)
+                state = (await self._list_states(pod_uid)).get(identifier)
             except RuntimeFailure:
                 break
-            if now is None or now[1] != LIVE:
+            if state is None or state[1] != LIVE:
                 await self._view.refresh(identifier)
                 break
         self._notify(pod_uid)
 
-    async def _current(self, pod_uid: str = "") -> dict[str, tuple[str, int]]:
-        sandboxes, containers = await self._view.sandboxes(pod_uid), await self._view.containers(pod_uid)
-        found = {
-            one.id: (one.labels[POD_UID], LIVE if one.state == api.READY else int(api.EXITED)) for one in sandboxes
+    async def _list_states(self, pod_uid: str = "") -> dict[str, tuple[str, int]]:
+        sandboxes, containers = await self._view.list_sandboxes(pod_uid), await self._view.list_containers(pod_uid)
+        sandbox_states = {
+            sandbox.id: (sandbox.labels[POD_UID], LIVE if sandbox.state == api.READY else int(api.EXITED))
+            for sandbox in sandboxes
         }
-        return found | {one.id: (one.labels[POD_UID], int(one.state)) for one in containers}
+        return sandbox_states | {
+            container.id: (container.labels[POD_UID], int(container.state)) for container in containers
+        }
 
-    async def _compare_always(self) -> None:
+    async def _compare_periodically(self) -> None:
         while True:
-            await self._check()
-            await self._compare()
+            await self._check_health()
+            await self._notify_changed_pods()
             await asyncio.sleep(self._interval)
 
-    async def _compare(self) -> None:
+    async def _notify_changed_pods(self) -> None:
         """Report the pods whose containers or sandboxes changed since the last comparison."""
         try:
-            current = await self._current()
+            current = await self._list_states()
         except RuntimeFailure:
             return  # ``check`` has already reported the runtime's failure.
         before = self._states
         # An object created during the list call may be missing from it, so it is kept for one more comparison.
-        made = {identifier: (uid, MISSED) for identifier, (uid, state) in before.items() if state == NEW}
-        self._states = made | current
+        recently_created = {identifier: (uid, MISSED) for identifier, (uid, state) in before.items() if state == NEW}
+        self._states = recently_created | current
         changed = {uid for identifier, (uid, state) in current.items() if before.get(identifier) != (uid, state)}
         changed |= {uid for identifier, (uid, _) in before.items() if identifier not in self._states}
         for uid in changed:

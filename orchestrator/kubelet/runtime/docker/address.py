@@ -10,12 +10,13 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
-SOCKET = "/var/run/docker.sock"
-UNIX = "unix://"
+DEFAULT_SOCKET = "/var/run/docker.sock"
+UNIX_SCHEME = "unix://"
 
 
-class Address(NamedTuple):
-    """``context`` is the name of the context that the URL is from; it may have certificates for the connection."""
+class EngineAddress(NamedTuple):
+    """The URL of a Docker engine. ``context`` is the name of the context that the URL is from; it may have certificates
+    for the connection."""
 
     url: str
     context: str = ""
@@ -23,7 +24,7 @@ class Address(NamedTuple):
     @property
     def socket(self) -> Path | None:
         """The socket on this machine; None for an engine that is reached by network."""
-        return Path(self.url.removeprefix(UNIX)) if self.url.startswith(UNIX) else None
+        return Path(self.url.removeprefix(UNIX_SCHEME)) if self.url.startswith(UNIX_SCHEME) else None
 
     def is_usable(self) -> bool:
         """Whether the address is a Unix socket to which this user may connect."""
@@ -37,28 +38,28 @@ class Address(NamedTuple):
             return False
 
 
-def find_address(environment: Mapping[str, str] | None = None) -> Address:
+def find_address(environment: Mapping[str, str] | None = None) -> EngineAddress:
     """The engine's address. Raises ``ValueError`` if the configuration of the ``docker`` command is unusable."""
     environment = os.environ if environment is None else environment
     if environment.get("DOCKER_HOST"):
-        return Address(environment["DOCKER_HOST"])
+        return EngineAddress(environment["DOCKER_HOST"])
     folder = Path(environment.get("DOCKER_CONFIG") or Path(environment.get("HOME") or Path.home()) / ".docker")
-    config = _read(folder / "config.json") if (folder / "config.json").exists() else {}
+    config = _read_json_object(folder / "config.json") if (folder / "config.json").exists() else {}
     context = environment.get("DOCKER_CONTEXT") or config.get("currentContext") or "default"
     if context == "default":
-        return Address(f"{UNIX}{SOCKET}")
+        return EngineAddress(f"{UNIX_SCHEME}{DEFAULT_SOCKET}")
     file = folder / "contexts" / "meta" / hashlib.sha256(context.encode()).hexdigest() / "meta.json"
     try:
-        return Address(str(_read(file)["Endpoints"]["docker"]["Host"]), context)
+        return EngineAddress(str(_read_json_object(file)["Endpoints"]["docker"]["Host"]), context)
     except (KeyError, TypeError) as failure:
         raise ValueError(f"Docker context {context!r}: {file} names no host") from failure
 
 
-def _read(file: Path) -> dict[str, Any]:
+def _read_json_object(file: Path) -> dict[str, Any]:
     try:
-        found = json.loads(file.read_bytes())
+        document = json.loads(file.read_bytes())
     except (OSError, ValueError) as failure:
         raise ValueError(f"cannot read {file}: {failure}") from failure
-    if not isinstance(found, dict):
-        raise ValueError(f"cannot read {file}: expected an object, found {type(found).__name__}")
-    return found
+    if not isinstance(document, dict):
+        raise ValueError(f"cannot read {file}: expected an object, found {type(document).__name__}")
+    return document

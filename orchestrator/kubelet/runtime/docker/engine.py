@@ -1,4 +1,4 @@
-"""The connection to a Docker engine: its address, the bounds on what is asked of it, and its errors."""
+"""The connection to a Docker engine: its address, the limits on concurrent requests, and its errors."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from collections.abc import AsyncIterator, Iterable, Iterator
 from contextlib import AbstractAsyncContextManager
 from typing import TYPE_CHECKING
 
-from orchestrator.kubelet.runtime.docker.address import Address, find_address
-from orchestrator.kubelet.runtime.docker.pace import Pace
-from orchestrator.kubelet.runtime.docker.turns import Turns
+from orchestrator.kubelet.runtime.docker.address import EngineAddress, find_address
+from orchestrator.kubelet.runtime.docker.pace import ConcurrencyLimiter
+from orchestrator.kubelet.runtime.docker.turns import GroupLock
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 if TYPE_CHECKING:
@@ -27,11 +27,11 @@ STOP_SECONDS = 0.25
 """A stop signal that takes longer no longer counts for ``MAX_STOPS``, so that a hanging container delays no others."""
 REQUEST_SECONDS = 120.0
 """Timeout of a request that does not stream, like ``runtimeRequestTimeout`` of the Kubernetes kubelet."""
-ANSWER_SECONDS = 10.0
+HEALTH_CHECK_SECONDS = 10.0
 """Timeout of a health check. An engine with a deadlock still answers pings, but not questions about its networks."""
 
 
-class Engine:
+class DockerEngine:
     """The Docker engine that all nodes of a process share.
 
     Docker 20.10 can deadlock when two containers leave a network at the same time: ``getSvcRecords`` and
@@ -39,12 +39,12 @@ class Engine:
     never while others join.
     """
 
-    def __init__(self, address: Address | None = None) -> None:
+    def __init__(self, address: EngineAddress | None = None) -> None:
         self.address = address or find_address()
         self.starts = asyncio.Semaphore(MAX_STARTS)
-        self._network = Turns(MAX_NETWORKS)
-        self._one_leaves = asyncio.Lock()
-        self.stops = Pace(MAX_STOPS, STOP_SECONDS)
+        self._network_turns = GroupLock(MAX_NETWORKS)
+        self._leave_lock = asyncio.Lock()
+        self.stops = ConcurrencyLimiter(MAX_STOPS, STOP_SECONDS)
 
     def connect(self) -> aiodocker.Docker:
         """Create a client, which the caller closes with ``disconnect``.
@@ -67,14 +67,14 @@ class Engine:
         except (ValueError, aiodocker.DockerError) as failure:
             raise RuntimeFailure("EngineFailed", f"cannot use {self.address.url}: {failure}") from failure
 
-    def joining(self) -> AbstractAsyncContextManager[None]:
+    def joining_network(self) -> AbstractAsyncContextManager[None]:
         """A context manager to hold while a sandbox joins the network."""
-        return self._network.take("join")
+        return self._network_turns.hold("join")
 
     @contextlib.asynccontextmanager
-    async def leaving(self) -> AsyncIterator[None]:
+    async def leaving_network(self) -> AsyncIterator[None]:
         """A context manager to hold while a sandbox leaves the network."""
-        async with self._network.take("leave"), self._one_leaves:
+        async with self._network_turns.hold("leave"), self._leave_lock:
             yield
 
     async def remove_sandbox(self, docker: aiodocker.Docker, sandbox_id: str, networks: Iterable[str]) -> None:
@@ -85,8 +85,8 @@ class Engine:
         import aiodocker
 
         sandbox = docker.containers.container(sandbox_id)
-        with engine("RemoveFailed", gone_is_fine=True):
-            async with self.leaving():
+        with translate_engine_errors("RemoveFailed", ignore_missing=True):
+            async with self.leaving_network():
                 if docker.session.closed:
                     raise RuntimeFailure("RemoveFailed", "the connection to the Docker engine was closed")
                 try:
@@ -97,11 +97,11 @@ class Engine:
                     return
             await sandbox.delete(force=True, v=True)
 
-    async def problem(self, docker: aiodocker.Docker) -> str:
+    async def check_health(self, docker: aiodocker.Docker) -> str:
         """Why the engine cannot work; "" if it answers."""
         try:
-            with engine("EngineFailed"):
-                async with asyncio.timeout(ANSWER_SECONDS):
+            with translate_engine_errors("EngineFailed"):
+                async with asyncio.timeout(HEALTH_CHECK_SECONDS):
                     await docker._query_json("networks")
         except RuntimeFailure:
             return f"the Docker engine at {self.address.url} does not answer; restart it"
@@ -115,17 +115,18 @@ async def disconnect(docker: aiodocker.Docker) -> None:
 
 
 @contextlib.contextmanager
-def engine(reason: str, *, gone_is_fine: bool = False) -> Iterator[None]:
-    """Raise the engine's errors as ``RuntimeFailure`` with ``reason``. ``gone_is_fine`` ignores a missing container."""
+def translate_engine_errors(reason: str, *, ignore_missing: bool = False) -> Iterator[None]:
+    """Raise the engine's errors as ``RuntimeFailure`` with ``reason``. ``ignore_missing`` ignores a missing
+    container."""
     import aiodocker
     import aiohttp
 
     try:
         yield
-    except aiodocker.DockerError as refusal:
-        if gone_is_fine and refusal.status in (304, 404, 409):
+    except aiodocker.DockerError as error:
+        if ignore_missing and error.status in (304, 404, 409):
             return
-        raise RuntimeFailure(reason, str(refusal.message)) from refusal
+        raise RuntimeFailure(reason, str(error.message)) from error
     except TimeoutError as failure:
         raise RuntimeFailure(reason, "the Docker engine did not answer in time") from failure
     except (aiohttp.ClientError, OSError) as failure:

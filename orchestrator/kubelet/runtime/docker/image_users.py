@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import msgspec
 
 from orchestrator.kubelet.runtime.docker import images
-from orchestrator.kubelet.runtime.docker.engine import engine
+from orchestrator.kubelet.runtime.docker.engine import translate_engine_errors
 from orchestrator.kubelet.runtime.docker.unpacking import NEVER_RUN
 from orchestrator.kubelet.runtime.image_user import check_non_root
 from orchestrator.kubelet.runtime.runtime import ContainerConfig
@@ -20,10 +20,10 @@ if TYPE_CHECKING:
     import aiodocker
 
 PASSWD, GROUP = "/etc/passwd", "/etc/group"
-ROOT = "0"
+ROOT_UID = "0"
 
 
-class Accounts(NamedTuple):
+class ImageAccounts(NamedTuple):
     """The lines of an image's ``/etc/passwd`` and ``/etc/group``, split at their colons."""
 
     users: tuple[tuple[str, ...], ...] = ()
@@ -31,62 +31,73 @@ class Accounts(NamedTuple):
 
     def primary_group(self, user: str) -> int:
         """The primary group of a user, given by name or id. As in Docker, it is 0 if ``/etc/passwd`` has no entry."""
-        return next((int(one[3]) for one in self.users if len(one) > 3 and user in (one[0], one[2])), 0)
+        return next((int(entry[3]) for entry in self.users if len(entry) > 3 and user in (entry[0], entry[2])), 0)
 
-    def other_groups(self, user: str) -> tuple[int, ...]:
+    def supplementary_groups(self, user: str) -> tuple[int, ...]:
         """The groups that list the user as a member."""
-        name = next((one[0] for one in self.users if len(one) > 2 and user in (one[0], one[2])), None)
-        return tuple(int(one[2]) for one in self.groups if len(one) > 3 and name in one[3].split(","))
+        name = next(
+            (
+                user_entry[0]
+                for user_entry in self.users
+                if len(user_entry) > 2 and user in (user_entry[0], user_entry[2])
+            ),
+            None,
+        )
+        return tuple(
+            int(group_entry[2])
+            for group_entry in self.groups
+            if len(group_entry) > 3 and name in group_entry[3].split(",")
+        )
 
 
-class ImageUsers:
+class ImageUserCache:
     """Reads and caches the users and groups of one engine's images. The content of an image id never changes."""
 
     def __init__(self) -> None:
         self._names: dict[str, str] = {}
-        self._accounts: dict[str, Accounts] = {}
+        self._accounts: dict[str, ImageAccounts] = {}
 
-    async def resolve(self, docker: aiodocker.Docker, config: ContainerConfig) -> tuple[ContainerConfig, str]:
+    async def resolve_groups(self, docker: aiodocker.Docker, config: ContainerConfig) -> tuple[ContainerConfig, str]:
         """Returns ``config`` with its groups set by ``supplementalGroupsPolicy``, and the image's default user.
 
         Raises ``RuntimeFailure``.
         """
         image = config.image_id
         if image not in self._names:
-            self._names[image] = await images.user_of(docker, image)
-        own = self._names[image]
+            self._names[image] = await images.image_user(docker, image)
+        image_user = self._names[image]
         if config.user is None and config.non_root:
-            check_non_root(own, config.name)
-        user = (own.partition(":")[0] or ROOT) if config.user is None else str(config.user)
-        grouped = config.group is not None or (config.user is None and ":" in own)
-        if grouped is config.only_these_groups:
-            return config, own
+            check_non_root(image_user, config.name)
+        user = (image_user.partition(":")[0] or ROOT_UID) if config.user is None else str(config.user)
+        has_group = config.group is not None or (config.user is None and ":" in image_user)
+        if has_group is config.only_these_groups:
+            return config, image_user
         if image not in self._accounts:
-            self._accounts[image] = await _read(docker, image)
+            self._accounts[image] = await _read_accounts(docker, image)
         accounts = self._accounts[image]
         if config.only_these_groups:
-            return msgspec.structs.replace(config, group=accounts.primary_group(user)), own
-        groups = (*config.supplemental_groups, *accounts.other_groups(user))
-        return msgspec.structs.replace(config, supplemental_groups=tuple(dict.fromkeys(groups))), own
+            return msgspec.structs.replace(config, group=accounts.primary_group(user)), image_user
+        groups = (*config.supplemental_groups, *accounts.supplementary_groups(user))
+        return msgspec.structs.replace(config, supplemental_groups=tuple(dict.fromkeys(groups))), image_user
 
 
-async def _read(docker: aiodocker.Docker, image: str) -> Accounts:
-    with engine("CreateContainerError"):
-        made = await docker.containers.create({"Image": image, "Cmd": NEVER_RUN})
+async def _read_accounts(docker: aiodocker.Docker, image: str) -> ImageAccounts:
+    with translate_engine_errors("CreateContainerError"):
+        container = await docker.containers.create({"Image": image, "Cmd": NEVER_RUN})
         try:
-            return Accounts(await _lines(made, PASSWD), await _lines(made, GROUP))
+            return ImageAccounts(await _read_colon_file(container, PASSWD), await _read_colon_file(container, GROUP))
         finally:
-            await made.delete(force=True, v=True)
+            await container.delete(force=True, v=True)
 
 
-async def _lines(container: aiodocker.containers.DockerContainer, path: str) -> tuple[tuple[str, ...], ...]:
+async def _read_colon_file(container: aiodocker.containers.DockerContainer, path: str) -> tuple[tuple[str, ...], ...]:
     """The fields of each line of the file ``path`` in the container; empty if there is no such file."""
     import aiodocker
 
     try:
         archive = await container.get_archive(path)
-    except aiodocker.DockerError as refusal:
-        if refusal.status != 404:
+    except aiodocker.DockerError as error:
+        if error.status != 404:
             raise
         return ()
     with archive:

@@ -5,19 +5,20 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Awaitable, Callable, Iterator
 
-from orchestrator.kubelet.runtime.docker.reading import Shown
+from orchestrator.kubelet.runtime.docker.reading import InspectResult
 
 
-class Inspections:
-    """A description is used until an event names its container, or the list of containers says something else.
+class InspectCache:
+    """A cache of inspect results. A result is used until an event names its container, or the list of containers says
+    something else.
 
     Both are needed. An event can arrive after the reply to the request that caused it, and the engine updates its list
     only after it has sent the event of an exit.
     """
 
     def __init__(self) -> None:
-        self._known: dict[str, tuple[object, Shown]] = {}
-        self._asking: dict[str, object] = {}
+        self._cached: dict[str, tuple[object, InspectResult]] = {}
+        self._in_flight: dict[str, object] = {}
         self._listening = False
 
     @contextlib.contextmanager
@@ -28,33 +29,33 @@ class Inspections:
             yield
         finally:
             self._listening = False
-            self._known.clear()
-            self._asking.clear()
+            self._cached.clear()
+            self._in_flight.clear()
 
-    def changed(self, container_id: str) -> None:
-        self._known.pop(container_id, None)
-        self._asking.pop(container_id, None)
+    def invalidate(self, container_id: str) -> None:
+        self._cached.pop(container_id, None)
+        self._in_flight.pop(container_id, None)
 
-    def last(self, container_id: str) -> Shown | None:
+    def get_cached(self, container_id: str) -> InspectResult | None:
         """The remembered description, for settings that never change."""
-        known = self._known.get(container_id)
-        return known and known[1]
+        cached = self._cached.get(container_id)
+        return cached and cached[1]
 
-    async def of(
-        self, container_id: str, summary: object, ask: Callable[[str], Awaitable[Shown | None]]
-    ) -> Shown | None:
+    async def get_or_inspect(
+        self, container_id: str, summary: object, inspect: Callable[[str], Awaitable[InspectResult | None]]
+    ) -> InspectResult | None:
         """The description of a container whose entry in the list is ``summary``; None if it is gone."""
-        known = self._known.get(container_id)
-        if known is not None and known[0] == summary:
-            return known[1]
+        cached = self._cached.get(container_id)
+        if cached is not None and cached[0] == summary:
+            return cached[1]
         if not self._listening:
-            return await ask(container_id)
-        request = self._asking[container_id] = object()
+            return await inspect(container_id)
+        request = self._in_flight[container_id] = object()
         try:
-            shown = await ask(container_id)
+            result = await inspect(container_id)
         finally:
-            if is_current := self._asking.get(container_id) is request:
-                del self._asking[container_id]
-        if is_current and shown is not None:
-            self._known[container_id] = (summary, shown)
-        return shown
+            if is_current := self._in_flight.get(container_id) is request:
+                del self._in_flight[container_id]
+        if is_current and result is not None:
+            self._cached[container_id] = (summary, result)
+        return result

@@ -5,16 +5,18 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING, Any
 
-from orchestrator.kubelet.runtime.docker.engine import engine
+from orchestrator.kubelet.runtime.docker.engine import translate_engine_errors
 from orchestrator.kubelet.runtime.docker.images import create_from_pause
-from orchestrator.kubelet.runtime.docker.pause import IMAGE
+from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
 from orchestrator.kubelet.runtime.docker.session import DockerSession
-from orchestrator.kubelet.runtime.docker.tool import SYSTEM, mount
+from orchestrator.kubelet.runtime.docker.tool import SYSTEM_DIRECTORIES, bind_mount
 
 if TYPE_CHECKING:
     import aiodocker
 
-RELAY = "exec 3<>/dev/tcp/127.0.0.1/$1 4<&0 || exec 3<>/dev/tcp/::1/$1 4<&0 || exit 1; cat <&4 >&3 & cat <&3; kill $!"
+RELAY_SCRIPT = (
+    "exec 3<>/dev/tcp/127.0.0.1/$1 4<&0 || exec 3<>/dev/tcp/::1/$1 4<&0 || exit 1; cat <&4 >&3 & cat <&3; kill $!"
+)
 """A script for bash that copies between its own streams and port $1."""
 
 
@@ -26,33 +28,33 @@ async def open_localhost(docker: aiodocker.Docker, sandbox_id: str, port: int) -
     host: dict[str, Any] = {
         "AutoRemove": True,
         "NetworkMode": f"container:{sandbox_id}",
-        "Mounts": [mount(path) for path in SYSTEM if os.path.exists(path)],  # noqa: ASYNC240
+        "Mounts": [bind_mount(path) for path in SYSTEM_DIRECTORIES if os.path.exists(path)],  # noqa: ASYNC240
     }
     spec: dict[str, Any] = {
-        "Image": IMAGE,
-        "Entrypoint": ["/bin/bash", "-c", RELAY, "relay", str(port)],
+        "Image": PAUSE_IMAGE,
+        "Entrypoint": ["/bin/bash", "-c", RELAY_SCRIPT, "relay", str(port)],
         "OpenStdin": True,
         "StdinOnce": True,
         "HostConfig": host,
     }
-    with engine("PortForwardFailed"):
-        made = await create_from_pause(docker, spec)
+    with translate_engine_errors("PortForwardFailed"):
+        relay = await create_from_pause(docker, spec)
         try:
-            stream = made.attach(stdin=True, stdout=True)
+            stream = relay.attach(stdin=True, stdout=True)
             await stream._init()
-            await made.start()
+            await relay.start()
         except BaseException:
-            await made.delete(force=True)
+            await relay.delete(force=True)
             raise
 
-    async def code() -> int:
+    async def get_exit_code() -> int:
         return 0
 
-    async def resize(columns: int, rows: int) -> None:
+    async def ignore_resize(columns: int, rows: int) -> None:
         return None
 
-    async def end() -> None:
-        with engine("PortForwardFailed", gone_is_fine=True):
-            await made.delete(force=True)
+    async def remove_relay() -> None:
+        with translate_engine_errors("PortForwardFailed", ignore_missing=True):
+            await relay.delete(force=True)
 
-    return DockerSession(stream, code, resize, end)
+    return DockerSession(stream, get_exit_code, ignore_resize, remove_relay)

@@ -13,70 +13,73 @@ HEADER_BYTES = 8
 ENTRY_BYTES = 16 * 1024
 
 
-class Entry(NamedTuple):
-    """``time`` is empty if timestamps were not requested, and in the engine's own error messages. ``text`` ends with a
-    newline unless the line continues."""
+class LogEntry(NamedTuple):
+    """One entry of a container's log.
+
+    ``time`` is empty if timestamps were not requested, and in the engine's own error messages. ``text`` ends with a
+    newline unless the line continues.
+    """
 
     stream: int
     time: bytes
     text: bytes
 
 
-class Entries:
+class LogEntryParser:
     """Splits received data into entries."""
 
     def __init__(self, *, tty: bool, timestamps: bool) -> None:
         self._tty = tty
         self._timestamps = timestamps
-        self._rest = bytearray()
+        self._buffer = bytearray()
 
-    def feed(self, data: bytes) -> list[Entry]:
+    def feed(self, data: bytes) -> list[LogEntry]:
         """The entries that are complete now."""
-        self._rest += data
-        found = []
-        while (entry := self._bare() if self._tty else self._framed()) is not None:
-            found.append(entry)
-        return found
+        self._buffer += data
+        entries = []
+        while (entry := self._next_tty_entry() if self._tty else self._next_framed_entry()) is not None:
+            entries.append(entry)
+        return entries
 
-    def end(self) -> list[Entry]:
+    def flush(self) -> list[LogEntry]:
         """The last line of a terminal, if it has no newline."""
-        text = self._take(len(self._rest))
-        return [self._entry(1, text)] if text and self._tty else []
+        text = self._take_bytes(len(self._buffer))
+        return [self._make_entry(1, text)] if text and self._tty else []
 
-    def _framed(self) -> Entry | None:
-        end = HEADER_BYTES + int.from_bytes(self._rest[4:HEADER_BYTES], "big")
-        if len(self._rest) < max(end, HEADER_BYTES):
+    def _next_framed_entry(self) -> LogEntry | None:
+        end = HEADER_BYTES + int.from_bytes(self._buffer[4:HEADER_BYTES], "big")
+        if len(self._buffer) < max(end, HEADER_BYTES):
             return None
-        frame = self._take(end)
-        return self._entry(frame[0], frame[HEADER_BYTES:])
+        frame = self._take_bytes(end)
+        return self._make_entry(frame[0], frame[HEADER_BYTES:])
 
-    def _bare(self) -> Entry | None:
-        start = self._rest.find(b" ") + 1 if self._timestamps else 0
-        newline = self._rest.find(b"\n", start, start + ENTRY_BYTES)
-        if (self._timestamps and not start) or (newline < 0 and len(self._rest) < start + ENTRY_BYTES):
+    def _next_tty_entry(self) -> LogEntry | None:
+        start = self._buffer.find(b" ") + 1 if self._timestamps else 0
+        newline = self._buffer.find(b"\n", start, start + ENTRY_BYTES)
+        if (self._timestamps and not start) or (newline < 0 and len(self._buffer) < start + ENTRY_BYTES):
             return None
         end = newline + 1 if newline >= 0 else start + ENTRY_BYTES
-        return self._entry(1, self._take(end))
+        return self._make_entry(1, self._take_bytes(end))
 
-    def _take(self, size: int) -> bytes:
-        taken = bytes(self._rest[:size])
-        del self._rest[:size]
+    def _take_bytes(self, size: int) -> bytes:
+        taken = bytes(self._buffer[:size])
+        del self._buffer[:size]
         return taken
 
-    def _entry(self, stream: int, text: bytes) -> Entry:
+    def _make_entry(self, stream: int, text: bytes) -> LogEntry:
         if not self._timestamps or not text[:1].isdigit():
-            return Entry(stream, b"", text)
+            return LogEntry(stream, b"", text)
         time, _, text = text.partition(b" ")
-        return Entry(stream, time, text)
+        return LogEntry(stream, time, text)
 
 
-class Lines:
+class LineJoiner:
     """Joins entries to lines, each with one timestamp."""
 
     def __init__(self) -> None:
         self._continues: set[int] = set()
 
-    def show(self, entry: Entry) -> bytes:
+    def format_entry(self, entry: LogEntry) -> bytes:
         """The text of the next entry, with its timestamp if it begins a line."""
         first = entry.stream not in self._continues
         if entry.text.endswith(b"\n"):
@@ -86,13 +89,13 @@ class Lines:
         return entry.time + b" " + entry.text if entry.time and first else entry.text
 
 
-def entries_of_tail(entries: list[Entry], lines: int) -> int:
+def count_tail_entries(entries: list[LogEntry], lines: int) -> int:
     """The number of entries that make up the last ``lines`` lines; ``len(entries) + 1`` if earlier entries are
     needed."""
-    found = 0
+    line_count = 0
     for count, entry in enumerate(reversed(entries)):
         if entry.text.endswith(b"\n") or count == 0:
-            found += 1
-            if found > lines:
+            line_count += 1
+            if line_count > lines:
                 return count
     return len(entries) + 1

@@ -5,25 +5,26 @@ from __future__ import annotations
 import sys
 from datetime import datetime
 
-from orchestrator.kubelet.runtime.docker.log_entries import Entry
+from orchestrator.kubelet.runtime.docker.log_entries import LogEntry
 
-Mark = tuple[bytes, int]
+StreamMark = tuple[bytes, int]
 """A timestamp, and the number of entries that have it. All entries of a long line have the same one."""
 
 
-class Position:
-    """Entries need their timestamps. ``after`` is the last entry that is not wanted, if it is known.
+class FollowPosition:
+    """The position in a followed log. Entries need their timestamps. ``after`` is the last entry that is not wanted, if
+    it is known.
 
     Timestamps ascend within a stream, but not quite between the two streams. So each has a mark of its own.
     """
 
-    def __init__(self, after: Entry | None = None) -> None:
+    def __init__(self, after: LogEntry | None = None) -> None:
         self._last = after
-        self._start: Mark | None = (after.time, sys.maxsize) if after else None
-        self._marks: dict[int, Mark] = {}
-        self._repeated: dict[int, Mark] = {}
+        self._start: StreamMark | None = (after.time, sys.maxsize) if after else None
+        self._marks: dict[int, StreamMark] = {}
+        self._repeated: dict[int, StreamMark] = {}
 
-    def is_at(self, entry: Entry) -> bool:
+    def is_at(self, entry: LogEntry) -> bool:
         return entry == self._last
 
     def rewind(self) -> float:
@@ -33,7 +34,7 @@ class Position:
         self._repeated = {stream: self._marks.get(stream, self._start) for stream in (1, 2)}
         return int(datetime.fromisoformat(self._last.time.decode()).timestamp()) - 1
 
-    def advance(self, entry: Entry) -> bool:
+    def advance(self, entry: LogEntry) -> bool:
         """Take the next entry. Returns whether it is new."""
         if not entry.time:
             return True

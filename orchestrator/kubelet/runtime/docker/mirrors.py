@@ -21,6 +21,6 @@ def full_name(image: str) -> str:
     return f"{HUB}/{image if slash else f'library/{image}'}"
 
 
-def mirrored(image: str, mirrors: Mirrors) -> list[str]:
+def mirror_names(image: str, mirrors: Mirrors) -> list[str]:
     registry, _, path = full_name(image).partition("/")
     return [f"{mirror}/{path}" for mirror in mirrors.get(registry, mirrors.get("*", ()))]

@@ -15,12 +15,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from actors.log import Log
-from orchestrator.kubelet.runtime.docker.engine import Engine, disconnect, engine
+from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect, translate_engine_errors
 from orchestrator.kubelet.runtime.docker.images import create_from_pause
-from orchestrator.kubelet.runtime.docker.pause import IMAGE
+from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
 from orchestrator.kubelet.runtime.docker.pod_network import DockerNetwork, ensure_network
-from orchestrator.kubelet.runtime.docker.specification import OWNER
-from orchestrator.kubelet.runtime.docker.tool import SYSTEM, mount
+from orchestrator.kubelet.runtime.docker.specification import OWNER_LABEL
+from orchestrator.kubelet.runtime.docker.tool import SYSTEM_DIRECTORIES, bind_mount
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 if TYPE_CHECKING:
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 FIRST_DELAY_SECONDS, LAST_DELAY_SECONDS = 0.5, 16.0
 """The delay before the container is started again doubles while it keeps ending at once."""
-FOLDER = "/run/podium"
+SOCKET_FOLDER = "/run/podium"
 """Where the container sees the directory of its Unix socket."""
 
 log = Log(name="orchestrator.network")
@@ -39,9 +39,15 @@ class NetworkContainer:
     """Keeps the container running between ``start`` and ``stop``. ``path`` is its Unix socket on this machine."""
 
     def __init__(
-        self, used: Engine, owner: str, network: DockerNetwork, *, services: ipaddress.IPv4Network, path: Path
+        self,
+        docker_engine: DockerEngine,
+        owner: str,
+        network: DockerNetwork,
+        *,
+        services: ipaddress.IPv4Network,
+        path: Path,
     ) -> None:
-        self._engine = used
+        self._engine = docker_engine
         self._owner = owner
         self._network = network
         self._services = services
@@ -59,7 +65,7 @@ class NetworkContainer:
         finally:
             await disconnect(docker)
         self._path.unlink(missing_ok=True)
-        self._task = asyncio.create_task(self._keep(), name="network container")
+        self._task = asyncio.create_task(self._keep_running(), name="network container")
 
     async def stop(self) -> None:
         """Remove the container; the network stays."""
@@ -71,18 +77,18 @@ class NetworkContainer:
         self._task = None
         docker = self._engine.connect()
         try:
-            await self._remove(docker)
+            await self._remove_container(docker)
         except RuntimeFailure as failure:
             log.warning("the network container remains", name=self._name, reason=failure.message)
         finally:
             await disconnect(docker)
 
-    async def _keep(self) -> None:
+    async def _keep_running(self) -> None:
         delay, now = FIRST_DELAY_SECONDS, asyncio.get_running_loop().time
         while True:
-            began, docker = now(), self._engine.connect()
+            start_time, docker = now(), self._engine.connect()
             try:
-                reason = await self._run(docker)
+                reason = await self._run_until_exit(docker)
             except RuntimeFailure as failure:
                 reason = failure.message
             except Exception as failure:  # No supervisor would report the exception or restart this task.
@@ -90,43 +96,50 @@ class NetworkContainer:
             finally:
                 await disconnect(docker)
             log.warning("Services and DNS do not answer until the network container runs again", reason=reason)
-            delay = FIRST_DELAY_SECONDS if now() - began > LAST_DELAY_SECONDS else min(2 * delay, LAST_DELAY_SECONDS)
+            delay = (
+                FIRST_DELAY_SECONDS if now() - start_time > LAST_DELAY_SECONDS else min(2 * delay, LAST_DELAY_SECONDS)
+            )
             await asyncio.sleep(delay)
 
-    async def _run(self, docker: aiodocker.Docker) -> str:
+    async def _run_until_exit(self, docker: aiodocker.Docker) -> str:
         """Run a new container to its end, and say how it ended. Raises ``RuntimeFailure``."""
-        with engine("NetworkFailed"):
+        with translate_engine_errors("NetworkFailed"):
             async with self._replacing:
-                made = await self._replace(docker)
-            code = (await made.wait(timeout=None))["StatusCode"]
-            last = "".join(await made.log(stderr=True, tail=1)).strip()
-        return f"it ended with {code}: {last}" if last else f"it ended with {code}"
+                container = await self._replace_container(docker)
+            code = (await container.wait(timeout=None))["StatusCode"]
+            last_line = "".join(await container.log(stderr=True, tail=1)).strip()
+        return f"it ended with {code}: {last_line}" if last_line else f"it ended with {code}"
 
-    async def _replace(self, docker: aiodocker.Docker) -> DockerContainer:
-        await self._remove(docker)
+    async def _replace_container(self, docker: aiodocker.Docker) -> DockerContainer:
+        await self._remove_container(docker)
         await ensure_network(docker, self._network)
-        spec = specification(self._owner, self._network, self._services, self._path)
-        made = await create_from_pause(docker, spec, self._name)
-        async with self._engine.joining():
-            await made.start()
-        return made
+        spec = network_container_spec(self._owner, self._network, self._services, self._path)
+        container = await create_from_pause(docker, spec, self._name)
+        async with self._engine.joining_network():
+            await container.start()
+        return container
 
-    async def _remove(self, docker: aiodocker.Docker) -> None:
+    async def _remove_container(self, docker: aiodocker.Docker) -> None:
         await self._engine.remove_sandbox(docker, self._name, ())
         self._path.unlink(missing_ok=True)
 
 
-def specification(owner: str, network: DockerNetwork, services: ipaddress.IPv4Network, path: Path) -> dict[str, Any]:
+def network_container_spec(
+    owner: str, network: DockerNetwork, services: ipaddress.IPv4Network, path: Path
+) -> dict[str, Any]:
     """The request that creates the container. Its label is that of a node without a name, which no kubelet adopts."""
     python, prefix = os.path.realpath(sys.executable), os.path.realpath(sys.base_prefix)
-    borrowed = [one for one in SYSTEM if os.path.exists(one)]
-    borrowed += [one for one in (prefix, python) if not any(map(Path(one).is_relative_to, borrowed))]
+    borrowed = [directory for directory in SYSTEM_DIRECTORIES if os.path.exists(directory)]
+    borrowed += [directory for directory in (prefix, python) if not any(map(Path(directory).is_relative_to, borrowed))]
     source = files("orchestrator.routing").joinpath("socket_server.py").read_text()
     # Pods cache the MAC address, so every replacement container gets the same one.
     hardware = {"MacAddress": f"02:70:{services[1].packed.hex(':')}"}
     host = {
         "NetworkMode": network.name,
-        "Mounts": [*map(mount, borrowed), {"Type": "bind", "Source": str(path.parent.absolute()), "Target": FOLDER}],
+        "Mounts": [
+            *map(bind_mount, borrowed),
+            {"Type": "bind", "Source": str(path.parent.absolute()), "Target": SOCKET_FOLDER},
+        ],
         "ReadonlyRootfs": True,
         "UsernsMode": "host",
         "CapDrop": ["ALL"],
@@ -136,10 +149,10 @@ def specification(owner: str, network: DockerNetwork, services: ipaddress.IPv4Ne
         "LogConfig": {"Type": "json-file"},
     }
     return {
-        "Image": IMAGE,
-        "Entrypoint": [python, "-I", "-S", "-c", source, str(services), f"{FOLDER}/{path.name}"],
+        "Image": PAUSE_IMAGE,
+        "Entrypoint": [python, "-I", "-S", "-c", source, str(services), f"{SOCKET_FOLDER}/{path.name}"],
         "Env": [f"LD_LIBRARY_PATH={prefix}/lib"],
-        "Labels": {OWNER: f"{owner}-"},
+        "Labels": {OWNER_LABEL: f"{owner}-"},
         "HostConfig": host,
         "NetworkingConfig": {"EndpointsConfig": {network.name: hardware}},
         **hardware,

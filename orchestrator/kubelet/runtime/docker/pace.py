@@ -7,7 +7,7 @@ import contextlib
 from collections.abc import AsyncIterator
 
 
-class Pace:
+class ConcurrencyLimiter:
     """At most ``size`` operations run at once. One that takes longer than ``seconds`` no longer counts."""
 
     def __init__(self, size: int, seconds: float) -> None:
@@ -15,7 +15,7 @@ class Pace:
         self._seconds = seconds
 
     @contextlib.asynccontextmanager
-    async def take(self) -> AsyncIterator[None]:
+    async def hold_slot(self) -> AsyncIterator[None]:
         await self._slots.acquire()
         with contextlib.ExitStack() as slot:
             slot.callback(self._slots.release)

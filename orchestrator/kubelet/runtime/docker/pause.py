@@ -11,8 +11,8 @@ import io
 import struct
 import tarfile
 
-IMAGE = "podium.dev/pause:2"
-BASE = 0x400000
+PAUSE_IMAGE = "podium.dev/pause:2"
+LOAD_ADDRESS = 0x400000
 HEADER_BYTES = 64
 PROGRAM_HEADER_BYTES = 56
 
@@ -29,7 +29,7 @@ MACHINES = {"amd64": (62, X86_64), "arm64": (183, AARCH64)}
 """ELF machine number and machine code by Docker's name of the architecture."""
 
 
-def program(architecture: str) -> bytes:
+def build_pause_executable(architecture: str) -> bytes:
     """A static ELF executable. Raises ``ValueError`` for an unknown architecture."""
     if architecture not in MACHINES:
         raise ValueError(f"expected one of {', '.join(MACHINES)}, found {architecture}")
@@ -42,7 +42,7 @@ def program(architecture: str) -> bytes:
         2,
         machine,
         1,
-        BASE + start,
+        LOAD_ADDRESS + start,
         HEADER_BYTES,
         0,
         0,
@@ -53,13 +53,13 @@ def program(architecture: str) -> bytes:
         0,
         0,
     )
-    load = struct.pack("<IIQQQQQQ", 1, 5, 0, BASE, BASE, size, size, 0x1000)
+    load = struct.pack("<IIQQQQQQ", 1, 5, 0, LOAD_ADDRESS, LOAD_ADDRESS, size, size, 0x1000)
     return header + load + code
 
 
-def archive(architecture: str) -> bytes:
+def build_pause_archive(architecture: str) -> bytes:
     """A tar archive of a root file system that contains only ``/pause``."""
-    content = program(architecture)
+    content = build_pause_executable(architecture)
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w") as tar:
         entry = tarfile.TarInfo("pause")

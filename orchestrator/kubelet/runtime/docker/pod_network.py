@@ -13,9 +13,9 @@ import socket
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from actors.log import Log
-from orchestrator.kubelet.runtime.docker.engine import Engine, disconnect, engine
+from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect, translate_engine_errors
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.process.bridge import AT_ONCE
+from orchestrator.kubelet.runtime.process.bridge import IFA_F_NODAD
 from orchestrator.kubelet.runtime.process.firewall import allow_clients, allow_egress, remove_egress
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 log = Log(name="orchestrator.network")
 
-OPTION = "com.docker.network.bridge"
+BRIDGE_OPTION_PREFIX = "com.docker.network.bridge"
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 TENTATIVE = 0x40
 """IFA_F_TENTATIVE: the kernel has not yet found out whether another machine has the address."""
@@ -32,7 +32,7 @@ ROUTABLE_SINCE = 28
 
 
 class DockerNetwork(NamedTuple):
-    """``bridge`` is the interface of this machine to the pods."""
+    """The Docker network of a cluster. ``bridge`` is the interface of this machine to the pods."""
 
     name: str
     bridge: str
@@ -46,109 +46,114 @@ class DockerNetwork(NamedTuple):
         return (self.pods or self.range)[1]
 
 
-def named(owner: str) -> str:
+def network_name(owner: str) -> str:
     return f"podium-{owner}"
 
 
-def network_around(owner: str, services: ipaddress.IPv4Network) -> DockerNetwork:
+def network_for_service_range(owner: str, services: ipaddress.IPv4Network) -> DockerNetwork:
     """Pure: a network of which Services have one half and pods the other."""
-    whole = services.supernet()
-    [pods] = whole.address_exclude(services)
-    return DockerNetwork(named(owner), _bridge(owner), whole, pods=pods)
+    supernet = services.supernet()
+    [pods] = supernet.address_exclude(services)
+    return DockerNetwork(network_name(owner), _bridge_name(owner), supernet, pods=pods)
 
 
-def _bridge(owner: str) -> str:
+def _bridge_name(owner: str) -> str:
     return f"pd{owner[:10]}"
 
 
 async def ensure_network(docker: aiodocker.Docker, wanted: DockerNetwork) -> None:
     """Create the network unless it exists with this range. Raises ``RuntimeFailure``."""
-    with engine("NetworkFailed"):
-        held = await _held(docker, wanted.name)
-        if held is not None and held.range != wanted.range:
+    with translate_engine_errors("NetworkFailed"):
+        existing = await _find_network(docker, wanted.name)
+        if existing is not None and existing.range != wanted.range:
             await (await docker.networks.get(wanted.name)).delete()
-        if held is None or held.range != wanted.range:
-            await _create(docker, wanted)
+        if existing is None or existing.range != wanted.range:
+            await _create_network(docker, wanted)
 
 
-async def _create(docker: aiodocker.Docker, network: DockerNetwork) -> None:
+async def _create_network(docker: aiodocker.Docker, network: DockerNetwork) -> None:
     version = str((await docker.version())["Version"])
-    await docker.networks.create(specification(network, int(version.partition(".")[0])))
+    await docker.networks.create(network_spec(network, int(version.partition(".")[0])))
 
 
 async def open_network(
-    used: Engine, owner: str, wanted: ipaddress.IPv4Network | None, ipv6: ipaddress.IPv6Network | None = None
+    docker_engine: DockerEngine,
+    owner: str,
+    wanted: ipaddress.IPv4Network | None,
+    ipv6: ipaddress.IPv6Network | None = None,
 ) -> DockerNetwork:
     """Find or create the network of ``owner``. If ``wanted`` is None, a new network gets an unused range.
 
     ``ipv6`` is the IPv6 pod range of a dual-stack cluster. Raises ``RuntimeFailure``.
     """
-    docker, name = used.connect(), named(owner)
+    docker, name = docker_engine.connect(), network_name(owner)
     try:
-        with engine("NetworkFailed"):
-            held = await _held(docker, name)
-            if held is not None and (wanted not in (None, held.range) or ipv6 not in (None, held.ipv6)):
+        with translate_engine_errors("NetworkFailed"):
+            network = await _find_network(docker, name)
+            if network is not None and (wanted not in (None, network.range) or ipv6 not in (None, network.ipv6)):
                 await (await docker.networks.get(name)).delete()
-                held = None
-            if held is None:
-                chosen = await asyncio.to_thread(_free, owner) if wanted is None else wanted
-                held = DockerNetwork(name, _bridge(owner), chosen, ipv6)
-                await _create(docker, held)
+                network = None
+            if network is None:
+                address_range = await asyncio.to_thread(_find_free_range, owner) if wanted is None else wanted
+                network = DockerNetwork(name, _bridge_name(owner), address_range, ipv6)
+                await _create_network(docker, network)
     finally:
         await disconnect(docker)
-    problem = await asyncio.to_thread(allow_clients, held.bridge, str(held.range))
-    if problem:
-        log.warning("other machines do not reach the Services", network=str(held.range), reason=problem)
-    if held.ipv6 is not None:  # Older engines do not add the egress rules for IPv6.
-        problem = await asyncio.to_thread(allow_egress, held.bridge, str(held.ipv6))
-        if problem:
-            log.warning("pods reach this machine only", network=str(held.ipv6), reason=problem)
-        await asyncio.to_thread(_prepare_gateway, held.bridge, held.ipv6)
-    return held
+    error = await asyncio.to_thread(allow_clients, network.bridge, str(network.range))
+    if error:
+        log.warning("other machines do not reach the Services", network=str(network.range), reason=error)
+    if network.ipv6 is not None:  # Older engines do not add the egress rules for IPv6.
+        error = await asyncio.to_thread(allow_egress, network.bridge, str(network.ipv6))
+        if error:
+            log.warning("pods reach this machine only", network=str(network.ipv6), reason=error)
+        await asyncio.to_thread(_prepare_gateway, network.bridge, network.ipv6)
+    return network
 
 
-async def remove_network(used: Engine, owner: str) -> None:
+async def remove_network(docker_engine: DockerEngine, owner: str) -> None:
     """Remove the network, if there is one and no container is left in it."""
-    docker = used.connect()
+    docker = docker_engine.connect()
     try:
-        with engine("NetworkFailed", gone_is_fine=True):
-            held = await _held(docker, named(owner))
-            if held is not None:
-                await (await docker.networks.get(named(owner))).delete()
-                for network in (held.range, held.ipv6):
+        with translate_engine_errors("NetworkFailed", ignore_missing=True):
+            existing = await _find_network(docker, network_name(owner))
+            if existing is not None:
+                await (await docker.networks.get(network_name(owner))).delete()
+                for network in (existing.range, existing.ipv6):
                     if network is not None:
-                        await asyncio.to_thread(remove_egress, held.bridge, str(network))
+                        await asyncio.to_thread(remove_egress, existing.bridge, str(network))
     finally:
         await disconnect(docker)
 
 
-def specification(network: DockerNetwork, version: int) -> dict[str, Any]:
+def network_spec(network: DockerNetwork, version: int) -> dict[str, Any]:
     """Pure: the request that creates a network. ``version`` is the engine's major one."""
-    options = {f"{OPTION}.name": network.bridge}
-    ranges: list[Network] = [each for each in (network.range, network.ipv6) if each]
-    places = [{"Subnet": str(each), "Gateway": str(each[1])} for each in ranges]
+    options = {f"{BRIDGE_OPTION_PREFIX}.name": network.bridge}
+    ranges: list[Network] = [subnet for subnet in (network.range, network.ipv6) if subnet]
+    ipam_configs = [{"Subnet": str(subnet), "Gateway": str(subnet[1])} for subnet in ranges]
     if network.pods is not None:
-        places[0] |= {"IPRange": str(network.pods), "Gateway": str(network.gateway)}
+        ipam_configs[0] |= {"IPRange": str(network.pods), "Gateway": str(network.gateway)}
     elif version >= ROUTABLE_SINCE:
-        options |= {f"{OPTION}.gateway_mode_ipv{each.version}": "nat-unprotected" for each in ranges}
+        options |= {f"{BRIDGE_OPTION_PREFIX}.gateway_mode_ipv{subnet.version}": "nat-unprotected" for subnet in ranges}
     return {
         "Name": network.name,
         "Driver": "bridge",
         "CheckDuplicate": True,
-        "IPAM": {"Config": places},
+        "IPAM": {"Config": ipam_configs},
         "Options": options,
         **({"EnableIPv6": True} if network.ipv6 else {}),
     }
 
 
-async def _held(docker: aiodocker.Docker, name: str) -> DockerNetwork | None:
-    for one in await docker.networks.list(filters={"name": [name]}):
-        if one["Name"] == name:
-            ranges = [ipaddress.ip_network(place["Subnet"]) for place in one["IPAM"]["Config"]]
-            [first] = [each for each in ranges if isinstance(each, ipaddress.IPv4Network)]
-            second = next((each for each in ranges if isinstance(each, ipaddress.IPv6Network)), None)
-            bridge = (one["Options"] or {}).get(f"{OPTION}.name", "")  # Podman does not report the name of the bridge.
-            return DockerNetwork(name, bridge, first, second)
+async def _find_network(docker: aiodocker.Docker, name: str) -> DockerNetwork | None:
+    for entry in await docker.networks.list(filters={"name": [name]}):
+        if entry["Name"] == name:
+            ranges = [ipaddress.ip_network(ipam_config["Subnet"]) for ipam_config in entry["IPAM"]["Config"]]
+            [ipv4] = [subnet for subnet in ranges if isinstance(subnet, ipaddress.IPv4Network)]
+            ipv6 = next((subnet for subnet in ranges if isinstance(subnet, ipaddress.IPv6Network)), None)
+            bridge = (entry["Options"] or {}).get(
+                f"{BRIDGE_OPTION_PREFIX}.name", ""
+            )  # Podman does not report the name of the bridge.
+            return DockerNetwork(name, bridge, ipv4, ipv6)
     return None
 
 
@@ -158,32 +163,34 @@ def _prepare_gateway(bridge: str, network: ipaddress.IPv6Network) -> None:
 
     try:
         with IPRoute() as netlink:
-            settle(netlink, bridge, network)
+            skip_duplicate_address_detection(netlink, bridge, network)
     except (NetlinkError, OSError) as error:
         log.warning("host ports may not answer by IPv6", network=str(network), reason=str(error))
 
 
-def settle(netlink: Any, bridge: str, network: ipaddress.IPv6Network) -> None:
+def skip_duplicate_address_detection(netlink: Any, bridge: str, network: ipaddress.IPv6Network) -> None:
     """Make the bridge's IPv6 address usable at once, by skipping duplicate address detection.
 
     A joined node uses this address as its own. While it is tentative, Docker cannot bind a pod's host ports to it.
     """
     for index in netlink.link_lookup(ifname=bridge):
-        for held in netlink.get_addr(family=socket.AF_INET6, index=index):
-            if held["flags"] & TENTATIVE and held.get_attr("IFA_ADDRESS") == str(network[1]):
-                place = {"index": index, "address": str(network[1]), "prefixlen": network.prefixlen}
-                netlink.addr("del", **place)
-                netlink.addr("add", **place, flags=AT_ONCE)
+        for address in netlink.get_addr(family=socket.AF_INET6, index=index):
+            if address["flags"] & TENTATIVE and address.get_attr("IFA_ADDRESS") == str(network[1]):
+                arguments = {"index": index, "address": str(network[1]), "prefixlen": network.prefixlen}
+                netlink.addr("del", **arguments)
+                netlink.addr("add", **arguments, flags=IFA_F_NODAD)
 
 
-def _free(owner: str) -> ipaddress.IPv4Network:
+def _find_free_range(owner: str) -> ipaddress.IPv4Network:
     """A range to which this machine has no route. Raises ``RuntimeFailure``."""
     from pyroute2 import IPRoute
 
-    from orchestrator.kubelet.runtime.process.bridge import POOL, PREFIX, free_network
+    from orchestrator.kubelet.runtime.process.bridge import POD_NETWORK_POOL, PREFIX_LENGTH, find_free_network
 
     try:
         with IPRoute() as netlink:
-            return free_network(netlink, POOL, PREFIX, int(hashlib.sha256(owner.encode()).hexdigest()[:8], 16))
+            return find_free_network(
+                netlink, POD_NETWORK_POOL, PREFIX_LENGTH, int(hashlib.sha256(owner.encode()).hexdigest()[:8], 16)
+            )
     except OSError as failure:
         raise RuntimeFailure("NetworkFailed", str(failure)) from failure

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any
 
-from orchestrator.kubelet.runtime.docker.tool import ALL_PROCESSES, run_tool
+from orchestrator.kubelet.runtime.docker.tool import HOST_PID_CONFIG, run_tool
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 if TYPE_CHECKING:
@@ -24,33 +24,33 @@ CAPABILITIES = (
 )
 """The capabilities that Docker before 23 knows. The position is the number of the capability in the kernel."""
 ALL = "ALL"
-REFUSED = "unable to apply caps"
+CAPS_ERROR_TEXT = "unable to apply caps"
 """Part of the error of an engine that lacks a capability."""
-BOUNDING_SET = ["/bin/sh", "-c", "sed -n 's/^CapBnd:[[:space:]]*//p' /proc/$PPID/status"]
+PRINT_BOUNDING_SET = ["/bin/sh", "-c", "sed -n 's/^CapBnd:[[:space:]]*//p' /proc/$PPID/status"]
 """Prints the capabilities of the process that starts containers, as a hexadecimal number."""
 
 
-class Privileges:
+class CapabilityLimits:
     """The capabilities that one engine can grant. They are determined when a container first asks for all of them."""
 
     def __init__(self) -> None:
         self._withheld: tuple[str, ...] | None = None
-        self._asking = asyncio.Lock()
+        self._probe_lock = asyncio.Lock()
 
-    async def grant(self, docker: aiodocker.Docker, host: dict[str, Any]) -> dict[str, Any]:
+    async def restrict_host_config(self, docker: aiodocker.Docker, host: dict[str, Any]) -> dict[str, Any]:
         """A container's ``HostConfig`` without the capabilities that the machine withholds.
 
         Raises ``RuntimeFailure``.
         """
         if not host["Privileged"] and ALL not in host["CapAdd"]:
             return host
-        async with self._asking:
+        async with self._probe_lock:
             if self._withheld is None:
-                self._withheld = await find_withheld(docker)
-        return without(host, self._withheld or ())
+                self._withheld = await find_withheld_capabilities(docker)
+        return drop_withheld_capabilities(host, self._withheld or ())
 
 
-async def find_withheld(docker: aiodocker.Docker) -> tuple[str, ...] | None:
+async def find_withheld_capabilities(docker: aiodocker.Docker) -> tuple[str, ...] | None:
     """The capabilities that a privileged container cannot get; empty if the engine handles this itself.
 
     None if they could not be determined, as on a machine without ``/bin/true``. Raises ``RuntimeFailure``.
@@ -58,23 +58,23 @@ async def find_withheld(docker: aiodocker.Docker) -> tuple[str, ...] | None:
     try:
         await run_tool(docker, ["/bin/true"], host={"Privileged": True})
     except RuntimeFailure as failure:
-        if REFUSED not in failure.message:
+        if CAPS_ERROR_TEXT not in failure.message:
             return None
-        held = (await run_tool(docker, BOUNDING_SET, host=ALL_PROCESSES)).output.strip()
-        if not held:
+        bounding_set = (await run_tool(docker, PRINT_BOUNDING_SET, host=HOST_PID_CONFIG)).output.strip()
+        if not bounding_set:
             raise RuntimeFailure(
                 "CreateContainerError", f"this machine withholds capabilities: {failure.message}"
             ) from failure
-        return withheld_of(int(held, 16))
+        return missing_capabilities(int(bounding_set, 16))
     return ()
 
 
-def withheld_of(held: int) -> tuple[str, ...]:
-    """The names of the capabilities that are not in the bit set ``held``."""
-    return tuple(name for number, name in enumerate(CAPABILITIES) if not held >> number & 1)
+def missing_capabilities(bounding_set: int) -> tuple[str, ...]:
+    """The names of the capabilities that are not in the bit set ``bounding_set``."""
+    return tuple(name for number, name in enumerate(CAPABILITIES) if not bounding_set >> number & 1)
 
 
-def without(host: dict[str, Any], withheld: tuple[str, ...]) -> dict[str, Any]:
+def drop_withheld_capabilities(host: dict[str, Any], withheld: tuple[str, ...]) -> dict[str, Any]:
     """The ``HostConfig`` of a container that asks for every capability, without those in ``withheld``."""
     if not withheld:
         return host

@@ -16,15 +16,15 @@ FILE = "resolv.conf"
 TARGET = "/etc/resolv.conf"
 
 
-def write_resolver(folder: Path, config: SandboxConfig) -> None:
+def write_resolv_conf(folder: Path, config: SandboxConfig) -> None:
     """Write the file for the containers of a pod. ``folder`` is removed with the pod."""
     folder.mkdir(parents=True, exist_ok=True)
     (folder / FILE).write_text(resolver_text(config))
 
 
-def with_resolver(config: ContainerConfig, folder: Path) -> ContainerConfig:
-    """``config`` with a mount of the pod's file, unless there is none or the container mounts its own."""
+def add_resolv_conf_mount(config: ContainerConfig, folder: Path) -> ContainerConfig:
+    """Return ``config`` with a mount of the pod's file, unless there is none or the container mounts its own."""
     file = folder / FILE
-    if not file.exists() or not file.stat().st_size or any(one.target == TARGET for one in config.mounts):
+    if not file.exists() or not file.stat().st_size or any(mount.target == TARGET for mount in config.mounts):
         return config
     return msgspec.structs.replace(config, mounts=(*config.mounts, Mount(str(file), TARGET)))

@@ -14,20 +14,20 @@ MIN_SHARES = 2
 MAX_SHARES = 262_144
 
 
-def resources(config: ContainerConfig) -> dict[str, Any]:
+def resource_settings(config: ContainerConfig) -> dict[str, Any]:
     """The part of the ``HostConfig`` that limits a container."""
-    return {"OomScoreAdj": config.oom_score, **limits(config)}
+    return {"OomScoreAdj": config.oom_score, **cpu_and_memory_settings(config)}
 
 
-def limits(config: ContainerConfig | ContainerSize) -> dict[str, Any]:
+def cpu_and_memory_settings(config: ContainerConfig | ContainerSize) -> dict[str, Any]:
     """The CPU and memory settings of the ``HostConfig``, which can be changed while the container runs."""
     shares = config.cpu_request_millis * SHARES_PER_CPU // 1000
     # Without the minimum, a container that requests nothing would get as much as one that requests a whole CPU.
-    found: dict[str, Any] = {"CpuShares": min(max(shares, MIN_SHARES), MAX_SHARES)}
+    settings: dict[str, Any] = {"CpuShares": min(max(shares, MIN_SHARES), MAX_SHARES)}
     if config.cpu_millis:
         quota = config.cpu_millis * PERIOD_MICROSECONDS // 1000
-        found |= {"CpuPeriod": PERIOD_MICROSECONDS, "CpuQuota": max(quota, MIN_QUOTA_MICROSECONDS)}
+        settings |= {"CpuPeriod": PERIOD_MICROSECONDS, "CpuQuota": max(quota, MIN_QUOTA_MICROSECONDS)}
     if config.memory_bytes:
         # The limit of memory and swap together. Without it, the container could use as much swap again.
-        found |= {"Memory": config.memory_bytes, "MemorySwap": config.memory_bytes}
-    return found
+        settings |= {"Memory": config.memory_bytes, "MemorySwap": config.memory_bytes}
+    return settings

@@ -6,8 +6,8 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import TYPE_CHECKING, Any
 
 from actors.log import Log
-from orchestrator.kubelet.runtime.docker.engine import engine
-from orchestrator.kubelet.runtime.docker.tool import end_program
+from orchestrator.kubelet.runtime.docker.engine import translate_engine_errors
+from orchestrator.kubelet.runtime.docker.tool import kill_exec_process
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 if TYPE_CHECKING:
@@ -21,39 +21,42 @@ log = Log(name="orchestrator.kubelet")
 
 
 class DockerSession:
-    """``stream`` is that of aiodocker. ``code`` gets the exit status from the engine after the end of the output."""
+    """A session with a program over the engine's connection.
+
+    ``stream`` is that of aiodocker. ``get_exit_code`` gets the exit status from the engine after the end of the output.
+    """
 
     def __init__(
         self,
         stream: Any,
-        code: Callable[[], Awaitable[int]],
+        get_exit_code: Callable[[], Awaitable[int]],
         resize: Callable[[int, int], Awaitable[None]],
-        end: Callable[[], Awaitable[None]],
+        on_abort: Callable[[], Awaitable[None]],
     ) -> None:
         self._stream = stream
-        self._code = code
+        self._get_exit_code = get_exit_code
         self._resize = resize
-        self._end = end
+        self._on_abort = on_abort
         self._ended = False
 
     async def write(self, data: bytes) -> None:
-        """Raises ``BrokenPipeError`` when the program has ended."""
+        """Write to the program's standard input. Raises ``BrokenPipeError`` when the program has ended."""
         import aiohttp
 
-        if self._transport() is None:
+        if self._get_transport() is None:
             raise BrokenPipeError
         try:
             await self._stream.write_in(data)
         except aiohttp.ClientError as ended:
             raise BrokenPipeError from ended
 
-    def _transport(self) -> Any:
+    def _get_transport(self) -> Any:
         """The asyncio transport of the connection; None if the connection has ended."""
         connection = self._stream._resp.connection
         return None if connection is None else connection.transport
 
     async def close_input(self) -> None:
-        transport = self._transport()
+        transport = self._get_transport()
         if transport is not None and transport.can_write_eof():
             transport.write_eof()
 
@@ -66,15 +69,15 @@ class DockerSession:
         self._ended = True
 
     async def wait(self) -> int:
-        return await self._code()
+        return await self._get_exit_code()
 
     async def close(self) -> None:
         if not self._ended:
-            await self._end()
+            await self._on_abort()
         await self._stream.close()
 
 
-def _end_with_output(stream: Any) -> None:
+def _abort_on_eof(stream: Any) -> None:
     """Close the connection as soon as the engine has closed its side, which it does when the program ends.
 
     Otherwise the output would end only after all buffered input is sent, which never happens once the program has
@@ -88,49 +91,49 @@ async def open_exec(
     docker: aiodocker.Docker, container_id: str, command: list[str], *, tty: bool, stdin: bool
 ) -> DockerSession:
     """Start a program in a container. Raises ``RuntimeFailure``."""
-    with engine("ExecFailed"):
-        made = await docker.containers.container(container_id).exec(
+    with translate_engine_errors("ExecFailed"):
+        execution = await docker.containers.container(container_id).exec(
             command, stdin=stdin, tty=tty, detach_keys=DETACH_KEYS
         )
-        stream = made.start(detach=False)
+        stream = execution.start(detach=False)
         await stream._init()
-    _end_with_output(stream)
+    _abort_on_eof(stream)
 
-    async def code() -> int:
-        with engine("ExecFailed"):
-            return int((await made.inspect()).get("ExitCode") or 0)
+    async def fetch_exit_code() -> int:
+        with translate_engine_errors("ExecFailed"):
+            return int((await execution.inspect()).get("ExitCode") or 0)
 
-    async def resize(columns: int, rows: int) -> None:
-        with engine("ExecFailed"):
-            await made.resize(h=rows, w=columns)
+    async def resize_terminal(columns: int, rows: int) -> None:
+        with translate_engine_errors("ExecFailed"):
+            await execution.resize(h=rows, w=columns)
 
-    async def end() -> None:
+    async def kill_if_running() -> None:
         try:
-            with engine("ExecFailed"):
-                shown = await made.inspect()
-            if shown["Running"] and shown.get("Pid"):
-                await end_program(docker, shown["ContainerID"], int(shown["Pid"]))
+            with translate_engine_errors("ExecFailed"):
+                inspected = await execution.inspect()
+            if inspected["Running"] and inspected.get("Pid"):
+                await kill_exec_process(docker, inspected["ContainerID"], int(inspected["Pid"]))
         except RuntimeFailure as failure:
             log.warning("a program could not be ended", container=container_id, reason=failure.message)
 
-    return DockerSession(stream, code, resize, end)
+    return DockerSession(stream, fetch_exit_code, resize_terminal, kill_if_running)
 
 
 async def open_attach(
-    docker: aiodocker.Docker, container_id: str, code: Callable[[], Awaitable[int]], *, stdin: bool
+    docker: aiodocker.Docker, container_id: str, get_exit_code: Callable[[], Awaitable[int]], *, stdin: bool
 ) -> DockerSession:
-    """Connect to the program of a container. ``code`` gets its exit status. Raises ``RuntimeFailure``."""
+    """Connect to the program of a container. ``get_exit_code`` gets its exit status. Raises ``RuntimeFailure``."""
     container = docker.containers.container(container_id)
-    with engine("AttachFailed"):
+    with translate_engine_errors("AttachFailed"):
         stream = container.attach(stdout=True, stderr=True, stdin=stdin, detach_keys=DETACH_KEYS)
         await stream._init()
-    _end_with_output(stream)
+    _abort_on_eof(stream)
 
-    async def resize(columns: int, rows: int) -> None:
-        with engine("AttachFailed"):
+    async def resize_terminal(columns: int, rows: int) -> None:
+        with translate_engine_errors("AttachFailed"):
             await container.resize(h=rows, w=columns)
 
-    async def end() -> None:
+    async def leave_running() -> None:
         return None
 
-    return DockerSession(stream, code, resize, end)
+    return DockerSession(stream, get_exit_code, resize_terminal, leave_running)

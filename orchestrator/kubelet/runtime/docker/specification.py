@@ -4,37 +4,37 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from orchestrator.kubelet.runtime.docker.pause import IMAGE
-from orchestrator.kubelet.runtime.docker.resources import resources
-from orchestrator.kubelet.runtime.pod_group import group_of
-from orchestrator.kubelet.runtime.runtime import ContainerConfig, HostPort, Mount, Processes, SandboxConfig
+from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
+from orchestrator.kubelet.runtime.docker.resources import resource_settings
+from orchestrator.kubelet.runtime.pod_group import cgroup_path
+from orchestrator.kubelet.runtime.runtime import ContainerConfig, HostPort, Mount, PidNamespaceMode, SandboxConfig
 
-OWNER = "podium.dev/owner"
+OWNER_LABEL = "podium.dev/owner"
 """The label that names a container's data directory and node. A kubelet adopts or removes only its own containers."""
 POD_UID = "podium.dev/pod-uid"
 POD_NAME = "podium.dev/pod-name"
 POD_NAMESPACE = "podium.dev/pod-namespace"
-CONTAINER = "podium.dev/container"
+CONTAINER_LABEL = "podium.dev/container"
 """The container's name. A sandbox does not have this label."""
 ATTEMPT = "podium.dev/attempt"
 IMAGE_NAME = "podium.dev/image"
 MESSAGE_FILE = "podium.dev/termination-message-file"
 MESSAGE_FROM_LOG = "podium.dev/termination-message-from-log"
 SANDBOX_NAME = "POD"
-LOG = {"Type": "json-file", "Config": {"max-size": str(10 * 2**20), "max-file": "2"}}
+LOG_CONFIG = {"Type": "json-file", "Config": {"max-size": str(10 * 2**20), "max-file": "2"}}
 """A log begins a new file at 10 MiB, and one older file is kept. The engine's own default has no limit, and some of its
 drivers cannot be read."""
-Spec = dict[str, Any]
+EngineSpec = dict[str, Any]
 
 
-def engine_name(config_name: str, pod: SandboxConfig, attempt: int) -> str:
+def engine_container_name(config_name: str, pod: SandboxConfig, attempt: int) -> str:
     """The container's name in the format of Kubernetes. The engine refuses to create the same name twice."""
     return f"k8s_{config_name}_{pod.name}_{pod.namespace}_{pod.pod_uid}_{attempt}"
 
 
-def labels(owner: str, pod: SandboxConfig, attempt: int) -> dict[str, str]:
+def identity_labels(owner: str, pod: SandboxConfig, attempt: int) -> dict[str, str]:
     return {
-        OWNER: owner,
+        OWNER_LABEL: owner,
         POD_UID: pod.pod_uid,
         POD_NAME: pod.name,
         POD_NAMESPACE: pod.namespace,
@@ -42,12 +42,12 @@ def labels(owner: str, pod: SandboxConfig, attempt: int) -> dict[str, str]:
     }
 
 
-def sandbox_spec(owner: str, pod: SandboxConfig, network: str = "", *, grouped: bool = False) -> Spec:
+def sandbox_spec(owner: str, pod: SandboxConfig, network: str = "", *, grouped: bool = False) -> EngineSpec:
     """The request that creates a sandbox container.
 
     An empty ``network`` selects Docker's default network. ``grouped`` says that the pod has its own control group.
     """
-    host: Spec = {
+    host: EngineSpec = {
         "RestartPolicy": {"Name": "no"},
         "IpcMode": "host" if pod.sharing.host_ipc else "shareable",
         "Sysctls": pod.sysctls,
@@ -56,10 +56,10 @@ def sandbox_spec(owner: str, pod: SandboxConfig, network: str = "", *, grouped: 
         "DnsOptions": list(pod.dns_options),
     }
     if grouped:
-        host["CgroupParent"] = group_of(pod.pod_uid)
+        host["CgroupParent"] = cgroup_path(pod.pod_uid)
     if pod.sharing.handler:
         host["Runtime"] = pod.sharing.handler
-    spec: Spec = {"Image": IMAGE, "Labels": labels(owner, pod, pod.attempt), "HostConfig": host}
+    spec: EngineSpec = {"Image": PAUSE_IMAGE, "Labels": identity_labels(owner, pod, pod.attempt), "HostConfig": host}
     if pod.host_network:
         host["NetworkMode"] = "host"
         return spec
@@ -67,23 +67,23 @@ def sandbox_spec(owner: str, pod: SandboxConfig, network: str = "", *, grouped: 
         host["NetworkMode"] = network
     spec["Hostname"] = pod.kernel_hostname
     if pod.ports:
-        spec["ExposedPorts"] = {_port(one): {} for one in pod.ports}
-        host["PortBindings"] = _bindings(pod.ports)
+        spec["ExposedPorts"] = {_port_key(port): {} for port in pod.ports}
+        host["PortBindings"] = _port_bindings(pod.ports)
     return spec
 
 
-def _port(port: HostPort) -> str:
+def _port_key(port: HostPort) -> str:
     return f"{port.container_port}/{port.protocol.lower()}"
 
 
-def _bindings(ports: tuple[HostPort, ...]) -> dict[str, list[dict[str, str]]]:
+def _port_bindings(ports: tuple[HostPort, ...]) -> dict[str, list[dict[str, str]]]:
     bindings: dict[str, list[dict[str, str]]] = {}
-    for one in ports:
-        bindings.setdefault(_port(one), []).append({"HostIp": one.address, "HostPort": str(one.port)})
+    for port in ports:
+        bindings.setdefault(_port_key(port), []).append({"HostIp": port.address, "HostPort": str(port.port)})
     return bindings
 
 
-class Joined(NamedTuple):
+class JoinedNamespaces(NamedTuple):
     """The engine's ids of the containers whose namespaces a container joins.
 
     ``target`` is the container that an ephemeral container targets.
@@ -96,23 +96,30 @@ class Joined(NamedTuple):
 
 
 def container_spec(
-    owner: str, pod: SandboxConfig, config: ContainerConfig, joined: Joined, message_file: str, *, image_user: str = ""
-) -> Spec:
-    """``image_user`` is the user of the image; it is needed if only a group is configured."""
-    marks = labels(owner, pod, config.attempt) | {
-        CONTAINER: config.name,
+    owner: str,
+    pod: SandboxConfig,
+    config: ContainerConfig,
+    joined: JoinedNamespaces,
+    message_file: str,
+    *,
+    image_user: str = "",
+) -> EngineSpec:
+    """The request that creates a container. ``image_user`` is the user of the image; it is needed if only a group is
+    configured."""
+    container_labels = identity_labels(owner, pod, config.attempt) | {
+        CONTAINER_LABEL: config.name,
         IMAGE_NAME: config.image,
         MESSAGE_FILE: message_file,
         MESSAGE_FROM_LOG: "yes" if config.termination_message_policy == "FallbackToLogsOnError" else "",
     }
-    spec: Spec = {
+    spec: EngineSpec = {
         "Image": config.image_id,
-        "Labels": marks,
+        "Labels": container_labels,
         "Env": [f"{name}={value}" for name, value in config.env],
         "Tty": config.tty,
         "OpenStdin": config.stdin,
         "StdinOnce": config.stdin_once,
-        "HostConfig": _host(config, joined, message_file),
+        "HostConfig": _host_config(config, joined, message_file),
     }
     if config.command:
         spec["Entrypoint"] = list(config.command)
@@ -129,27 +136,27 @@ def container_spec(
     return spec
 
 
-def _host(config: ContainerConfig, joined: Joined, message_file: str) -> Spec:
-    binds = [_bind(one) for one in config.mounts]
-    host: Spec = {
+def _host_config(config: ContainerConfig, joined: JoinedNamespaces, message_file: str) -> EngineSpec:
+    binds = [_format_bind(mount) for mount in config.mounts]
+    host: EngineSpec = {
         "NetworkMode": f"container:{joined.sandbox}",
         "IpcMode": "host" if config.sharing.host_ipc else f"container:{joined.sandbox}",
-        "PidMode": _processes(config.sharing.processes, joined),
+        "PidMode": _pid_mode(config.sharing.processes, joined),
         "RestartPolicy": {"Name": "no"},
-        "LogConfig": LOG,
+        "LogConfig": LOG_CONFIG,
         "Binds": [*binds, f"{message_file}:{config.termination_message_path}"],
         "ReadonlyRootfs": config.read_only_root,
         "Privileged": config.privileged,
         "CapAdd": list(config.add_capabilities),
         "CapDrop": list(config.drop_capabilities),
-        "GroupAdd": [str(one) for one in config.supplemental_groups],
+        "GroupAdd": [str(group_id) for group_id in config.supplemental_groups],
     }
     if options := _security_options(config):
         host["SecurityOpt"] = options
     if config.devices:
         host["Devices"] = [
-            {"PathOnHost": one.source, "PathInContainer": one.target, "CgroupPermissions": one.permissions}
-            for one in config.devices
+            {"PathOnHost": device.source, "PathInContainer": device.target, "CgroupPermissions": device.permissions}
+            for device in config.devices
         ]
     if config.confinement.unmasked_proc:
         host["MaskedPaths"] = host["ReadonlyPaths"] = []
@@ -157,19 +164,19 @@ def _host(config: ContainerConfig, joined: Joined, message_file: str) -> Spec:
         host["CgroupParent"] = joined.group
     if config.sharing.handler:
         host["Runtime"] = config.sharing.handler
-    return host | resources(config)
+    return host | resource_settings(config)
 
 
-def _bind(mount: Mount) -> str:
+def _format_bind(mount: Mount) -> str:
     options = ",".join(filter(None, ("ro" if mount.read_only else "", mount.propagation)))
     return f"{mount.source}:{mount.target}{f':{options}' if options else ''}"
 
 
-def _processes(processes: Processes, joined: Joined) -> str:
+def _pid_mode(processes: PidNamespaceMode, joined: JoinedNamespaces) -> str:
     """The PID namespace; empty for a new one."""
-    if processes is Processes.NODE:
+    if processes is PidNamespaceMode.NODE:
         return "host"
-    other = joined.sandbox if processes is Processes.POD else joined.target
+    other = joined.sandbox if processes is PidNamespaceMode.POD else joined.target
     return f"container:{other}" if other else ""
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import msgspec
 
-from orchestrator.kubelet.support import Support
+from orchestrator.kubelet.support import RuntimeSupport
 
-SUPPORT = Support(
+SUPPORT = RuntimeSupport(
     served=(
         *("dnsConfig", "dnsPolicy", "hostAliases", "hostIPC", "hostNetwork", "hostPID", "hostname", "hostnameOverride"),
         *("imagePullSecrets", "runtimeClassName", "setHostnameAsFQDN", "shareProcessNamespace", "subdomain"),

@@ -13,39 +13,39 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from orchestrator.kubelet.runtime.docker.engine import engine
+from orchestrator.kubelet.runtime.docker.engine import translate_engine_errors
 from orchestrator.kubelet.runtime.docker.images import create_from_pause
-from orchestrator.kubelet.runtime.docker.pause import IMAGE
+from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ExecResult
 
 if TYPE_CHECKING:
     import aiodocker
 
-SYSTEM = ("/bin", "/lib", "/lib32", "/lib64", "/usr", "/nix", "/gnu")
+SYSTEM_DIRECTORIES = ("/bin", "/lib", "/lib32", "/lib64", "/usr", "/nix", "/gnu")
 """The directories of a machine that its programs need; no distribution has all of them."""
 TOOL_SECONDS = 60.0
-NOTHING: Mapping[str, Any] = {}
-ALL_PROCESSES: Mapping[str, Any] = {"PidMode": "host"}
+NO_SETTINGS: Mapping[str, Any] = {}
+HOST_PID_CONFIG: Mapping[str, Any] = {"PidMode": "host"}
 """The ``HostConfig`` for tool containers that must see the machine's processes. Rootless Docker 20.10 cannot start such
 containers."""
-KILL = 'grep -q "$1" "/proc/$2/cgroup" && { kill -s KILL -- "-$2" || kill -s KILL "$2"; }'
+KILL_SCRIPT = 'grep -q "$1" "/proc/$2/cgroup" && { kill -s KILL -- "-$2" || kill -s KILL "$2"; }'
 """Kills process $2 and its group if the process is in container $1."""
-KILL_INSIDE = 'kill -s KILL -- "-$1" || kill -s KILL "$1"'
-REGROUP = 'chgrp -hR "$2" "$1" && chmod -R "ug+$3" "$1" && find "$1" -type d -exec chmod ug+x,g+s {} +'
+KILL_INSIDE_SCRIPT = 'kill -s KILL -- "-$1" || kill -s KILL "$1"'
+FS_GROUP_SCRIPT = 'chgrp -hR "$2" "$1" && chmod -R "ug+$3" "$1" && find "$1" -type d -exec chmod ug+x,g+s {} +'
 """A script that applies ``fsGroup``: it sets group $2 and adds permissions $3 below $1. It follows no links."""
 
 
 async def run_tool(
-    docker: aiodocker.Docker, command: list[str], *, folder: Path | None = None, host: Mapping[str, Any] = NOTHING
+    docker: aiodocker.Docker, command: list[str], *, folder: Path | None = None, host: Mapping[str, Any] = NO_SETTINGS
 ) -> ExecResult:
     """Run ``command`` to its end. ``folder`` is its only writable directory.
 
     ``host`` are further settings of the engine's ``HostConfig``. Raises ``RuntimeFailure``.
     """
-    mounts = [mount(path) for path in SYSTEM if os.path.exists(path)]  # noqa: ASYNC240
+    mounts = [bind_mount(path) for path in SYSTEM_DIRECTORIES if os.path.exists(path)]  # noqa: ASYNC240
     if folder is not None:
-        mounts.append(mount(str(folder), read_only=False))
+        mounts.append(bind_mount(str(folder), read_only=False))
     settings = {
         "NetworkMode": "none",
         "UsernsMode": "host",
@@ -54,36 +54,36 @@ async def run_tool(
         "LogConfig": {"Type": "json-file"},
         **host,
     }
-    spec: dict[str, Any] = {"Image": IMAGE, "Entrypoint": command[:1], "Cmd": command[1:], "HostConfig": settings}
+    spec: dict[str, Any] = {"Image": PAUSE_IMAGE, "Entrypoint": command[:1], "Cmd": command[1:], "HostConfig": settings}
     # Otherwise two tools could leave the network "none" at once, which can deadlock Docker: see ``Engine``.
     spec["NetworkDisabled"] = True
-    with engine("ToolFailed"):
+    with translate_engine_errors("ToolFailed"):
         async with asyncio.timeout(TOOL_SECONDS):
-            made = await create_from_pause(docker, spec)
+            container = await create_from_pause(docker, spec)
             try:
-                await made.start()
-                code = int((await made.wait())["StatusCode"])
-                return ExecResult(code, "".join(await made.log(stdout=True)).encode())
+                await container.start()
+                code = int((await container.wait())["StatusCode"])
+                return ExecResult(code, "".join(await container.log(stdout=True)).encode())
             finally:
-                await made.delete(force=True)
+                await container.delete(force=True)
 
 
-def mount(path: str, *, read_only: bool = True) -> dict[str, Any]:
+def bind_mount(path: str, *, read_only: bool = True) -> dict[str, Any]:
     return {"Type": "bind", "Source": path, "Target": path, "ReadOnly": read_only}
 
 
-async def end_program(docker: aiodocker.Docker, container_id: str, pid: int) -> None:
+async def kill_exec_process(docker: aiodocker.Docker, container_id: str, pid: int) -> None:
     """Kill a program that was started by exec, and what it started. ``pid`` is its number on the engine's machine."""
-    if await asyncio.to_thread(_killed_here, container_id, pid):
+    if await asyncio.to_thread(_try_kill_locally, container_id, pid):
         return
-    if inner := await asyncio.to_thread(_number_inside, container_id, pid):
+    if inner_pid := await asyncio.to_thread(_pid_in_container, container_id, pid):
         joined = {"PidMode": f"container:{container_id}"}
-        await run_tool(docker, ["/bin/sh", "-c", KILL_INSIDE, "kill", inner], host=joined)
+        await run_tool(docker, ["/bin/sh", "-c", KILL_INSIDE_SCRIPT, "kill", inner_pid], host=joined)
     else:
-        await run_tool(docker, ["/bin/sh", "-c", KILL, "kill", container_id, str(pid)], host=ALL_PROCESSES)
+        await run_tool(docker, ["/bin/sh", "-c", KILL_SCRIPT, "kill", container_id, str(pid)], host=HOST_PID_CONFIG)
 
 
-def _number_inside(container_id: str, pid: int) -> str:
+def _pid_in_container(container_id: str, pid: int) -> str:
     """The pid of an exec process inside its container's PID namespace; "" if the engine runs on another machine.
 
     Rootless containers may have no control groups, so the container is recognized by its id in the arguments of the
@@ -98,7 +98,7 @@ def _number_inside(container_id: str, pid: int) -> str:
         return ""
 
 
-def is_here(container_id: str, pid: int) -> bool:
+def is_local_container_process(container_id: str, pid: int) -> bool:
     """Whether ``pid``, as the engine reported it, is a process on this machine that belongs to the container."""
     try:
         return container_id in Path(f"/proc/{pid}/cgroup").read_text()
@@ -106,10 +106,10 @@ def is_here(container_id: str, pid: int) -> bool:
         return False
 
 
-def _killed_here(container_id: str, pid: int) -> bool:
+def _try_kill_locally(container_id: str, pid: int) -> bool:
     """Kill the process directly, if this is the engine's machine and the kernel permits it."""
     try:
-        if not is_here(container_id, pid):
+        if not is_local_container_process(container_id, pid):
             return False
         os.killpg(pid, signal.SIGKILL)
     except OSError:
@@ -119,23 +119,23 @@ def _killed_here(container_id: str, pid: int) -> bool:
 
 async def remove_tree(docker: aiodocker.Docker, folder: Path) -> None:
     """Delete a directory with the files that containers created in it as root. Raises ``RuntimeFailure``."""
-    if await asyncio.to_thread(removed_here, folder):
+    if await asyncio.to_thread(try_remove_locally, folder):
         return
-    done = await run_tool(docker, ["/bin/rm", "-rf", "--", str(folder)], folder=folder.parent)
-    if not await asyncio.to_thread(removed_here, folder):
-        raise RuntimeFailure("RemoveFailed", f"{folder} could not be deleted: rm ended with {done.code}")
+    result = await run_tool(docker, ["/bin/rm", "-rf", "--", str(folder)], folder=folder.parent)
+    if not await asyncio.to_thread(try_remove_locally, folder):
+        raise RuntimeFailure("RemoveFailed", f"{folder} could not be deleted: rm ended with {result.code}")
 
 
-async def regroup(docker: aiodocker.Docker, folder: Path, group: int, *, read_only: bool) -> None:
+async def apply_fs_group(docker: aiodocker.Docker, folder: Path, group: int, *, read_only: bool) -> None:
     """Give a volume to the ``fsGroup`` of a pod, with the files of all users. Raises ``RuntimeFailure``."""
     folder = await asyncio.to_thread(folder.resolve)
-    command = ["/bin/sh", "-c", REGROUP, "regroup", str(folder), str(group), "r" if read_only else "rw"]
-    done = await run_tool(docker, command, folder=folder)
-    if done.code:
-        raise RuntimeFailure("FailedMount", f"chgrp, chmod or find ended with {done.code}")
+    command = ["/bin/sh", "-c", FS_GROUP_SCRIPT, "regroup", str(folder), str(group), "r" if read_only else "rw"]
+    result = await run_tool(docker, command, folder=folder)
+    if result.code:
+        raise RuntimeFailure("FailedMount", f"chgrp, chmod or find ended with {result.code}")
 
 
-def removed_here(folder: Path) -> bool:
+def try_remove_locally(folder: Path) -> bool:
     """Delete a directory as far as this user may. False if something is left."""
     shutil.rmtree(folder, ignore_errors=True)
     return not folder.exists()

@@ -13,11 +13,11 @@ import select
 import time
 
 GRACE_SECONDS = 1.0
-MAX_REQUEST = 65536
+MAX_REQUEST_BYTES = 65536
 MAX_CONNECTIONS = 1024
 
 
-def body_of(path: bytes, name: str, address: str) -> bytes:
+def response_body(path: bytes, name: str, address: str) -> bytes:
     if path in (b"/healthz", b"/readyz", b"/livez"):
         return b"ok\n"
     if path == b"/slow":
@@ -25,24 +25,24 @@ def body_of(path: bytes, name: str, address: str) -> bytes:
     return (f"Hello from {name} at {address}\n").encode()
 
 
-def answer(request: bytes, name: str, address: str) -> tuple[bytes, bool]:
+def build_response(request: bytes, name: str, address: str) -> tuple[bytes, bool]:
     """The response to one complete request, and whether the connection stays open."""
     head = request.split(b"\r\n\r\n", 1)[0].split(b"\r\n")
-    words = head[0].split(b" ")
-    if len(words) != 3:
+    request_line = head[0].split(b" ")
+    if len(request_line) != 3:
         return b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\nConnection: close\r\n\r\n", False
     fields = [line.lower() for line in head[1:]]
-    keep = words[2] == b"HTTP/1.1" and b"connection: close" not in fields
-    body = body_of(words[1].split(b"?", 1)[0], name, address)
-    kept = b"keep-alive" if keep else b"close"
+    keep_alive = request_line[2] == b"HTTP/1.1" and b"connection: close" not in fields
+    body = response_body(request_line[1].split(b"?", 1)[0], name, address)
+    connection_header = b"keep-alive" if keep_alive else b"close"
     text = b"HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: %d\r\nConnection: %s\r\n\r\n" % (
         len(body),
-        kept,
+        connection_header,
     )
-    return text if words[0] == b"HEAD" else text + body, keep
+    return text if request_line[0] == b"HEAD" else text + body, keep_alive
 
 
-def length_of(request: bytes) -> int:
+def request_length(request: bytes) -> int:
     """The size of the first request in the buffer including its body, 0 while it is incomplete."""
     end = request.find(b"\r\n\r\n")
     if end < 0:
@@ -54,7 +54,7 @@ def length_of(request: bytes) -> int:
     return end + 4 + size if len(request) >= end + 4 + size else 0
 
 
-class Server:
+class DemoWebServer:
     """The HTTP server. With ``everywhere`` it listens on all IPv4 and IPv6 addresses, and ``address`` only appears in
     responses.
     """
@@ -95,9 +95,9 @@ class Server:
                 if fd == self.listener.fileno():
                     self.accept()
                 elif fd == self.wake:
-                    os.read(fd, MAX_REQUEST)
+                    os.read(fd, MAX_REQUEST_BYTES)
                 elif fd in self.connections:
-                    self.serve(fd)
+                    self.serve_connection(fd)
 
     def accept(self) -> None:
         try:
@@ -112,22 +112,22 @@ class Server:
         self.connections[descriptor] = (connection, b"")
         self.epoll.register(descriptor, select.EPOLLIN)
 
-    def serve(self, fd: int) -> None:
-        connection, waiting = self.connections[fd]
+    def serve_connection(self, fd: int) -> None:
+        connection, buffered = self.connections[fd]
         try:
-            data = connection.recv(MAX_REQUEST)
-            waiting += data
-            keep = bool(data) and len(waiting) <= MAX_REQUEST
-            size = length_of(waiting)
-            while keep and size:
-                text, keep = answer(waiting[:size], self.name, self.address)
+            data = connection.recv(MAX_REQUEST_BYTES)
+            buffered += data
+            keep_alive = bool(data) and len(buffered) <= MAX_REQUEST_BYTES
+            size = request_length(buffered)
+            while keep_alive and size:
+                text, keep_alive = build_response(buffered[:size], self.name, self.address)
                 connection.sendall(text)
-                waiting = waiting[size:]
-                size = length_of(waiting)
+                buffered = buffered[size:]
+                size = request_length(buffered)
         except (OSError, ValueError):
-            keep = False
-        if keep and self.deadline is None:
-            self.connections[fd] = (connection, waiting)
+            keep_alive = False
+        if keep_alive and self.deadline is None:
+            self.connections[fd] = (connection, buffered)
             return
         self.epoll.unregister(fd)
         del self.connections[fd]
@@ -138,7 +138,7 @@ def main() -> None:
     address = os.environ.get("POD_IP") or "0.0.0.0"
     name = os.environ.get("POD_NAME") or os.environ.get("HOSTNAME") or "podium"
     port = int(os.environ.get("PORT") or "8080")
-    server = Server(address, port, name, everywhere=bool(os.environ.get("POD_IPV6")))
+    server = DemoWebServer(address, port, name, everywhere=bool(os.environ.get("POD_IPV6")))
     _signal.signal(_signal.SIGTERM, server.stop)
     _signal.signal(_signal.SIGINT, server.stop)
     os.write(1, f"{name} listens on {address}:{port}\n".encode())

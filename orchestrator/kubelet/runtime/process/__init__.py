@@ -1,8 +1,8 @@
 """The process runtime: containers as supervised processes of this machine, without a container engine.
 
 In reading order: ``images`` (maps image names to programs), ``runtime`` (the interface), ``support`` and
-``capabilities`` (the fields of a pod that it serves), ``disk`` (files of a pod), ``link`` (the connection to a pod's
-shim), ``shim``, ``shim_process``, ``shim_tree`` and ``shim_log`` (the parent process of a pod's containers),
-``session`` (exec and attach), ``logs``, ``figures`` (resource usage), ``network``, ``addresses``, ``bridge`` and
+``capabilities`` (the fields of a pod that it serves), ``pod_files`` (files of a pod), ``shim_client`` (the connection
+to a pod's shim), ``shim``, ``shim_process``, ``shim_tree`` and ``shim_log`` (the parent process of a pod's containers),
+``session`` (exec and attach), ``logs``, ``proc_stats`` (resource usage), ``network``, ``addresses``, ``bridge`` and
 ``firewall`` (the network of pods), ``host_ports`` and ``relay``.
 """

@@ -10,7 +10,7 @@ RESERVED = 2
 """The number of addresses at the start of a range that pods cannot have: the network address and the gateway."""
 
 
-class Addresses:
+class AddressAllocator:
     """Assigns addresses round robin from the offset ``start``, which differs between the data directories of a
     machine."""
 
@@ -22,7 +22,7 @@ class Addresses:
         self._next = start % self._size
         self._used: set[str] = set()
 
-    def take(self) -> str:
+    def allocate(self) -> str:
         """Assign a free address. Raises RuntimeError if there is none."""
         for _ in range(self._size):
             address = str(self.network[RESERVED + self._next])
@@ -32,9 +32,9 @@ class Addresses:
                 return address
         raise RuntimeError(f"expected a free address in {self.network}, found {len(self._used)} in use")
 
-    def keep(self, address: str) -> None:
+    def reserve(self, address: str) -> None:
         """Mark an address as used."""
         self._used.add(address)
 
-    def give_back(self, address: str) -> None:
+    def release(self, address: str) -> None:
         self._used.discard(address)

@@ -21,26 +21,26 @@ from typing import TYPE_CHECKING, Any
 
 from actors.log import Log
 from orchestrator.kubelet.runtime.process import firewall
-from orchestrator.kubelet.runtime.process.addresses import Addresses
+from orchestrator.kubelet.runtime.process.addresses import AddressAllocator
 from orchestrator.kubelet.runtime.runtime import SandboxConfig
 
 if TYPE_CHECKING:
     from pyroute2 import IPRoute
 
-POOL = ipaddress.IPv4Network("10.240.0.0/12")
+POD_NETWORK_POOL = ipaddress.IPv4Network("10.240.0.0/12")
 """Each data directory takes one network from this range: there are 256 with 4,094 addresses each."""
-PREFIX = 20
+PREFIX_LENGTH = 20
 INTERFACE = "eth0"
-IPV6 = Path(f"/proc/sys/net/ipv6/conf/{INTERFACE}")
-ONE_FAMILY = {"disable_ipv6": "1"}
+IPV6_SYSCTL_FOLDER = Path(f"/proc/sys/net/ipv6/conf/{INTERFACE}")
+SINGLE_STACK_SYSCTLS = {"disable_ipv6": "1"}
 """Disables IPv6 in single-stack pods. They could otherwise use link-local addresses, which no NetworkPolicy covers."""
-TWO_FAMILIES = {"disable_ipv6": "0", "addr_gen_mode": "1", "accept_ra": "0"}
+DUAL_STACK_SYSCTLS = {"disable_ipv6": "0", "addr_gen_mode": "1", "accept_ra": "0"}
 """A dual-stack pod has only its assigned addresses. ``addr_gen_mode`` 1 turns off the link-local address."""
-AT_ONCE = 2
+IFA_F_NODAD = 2
 """IFA_F_NODAD: the address is usable at once, without the second that duplicate address detection takes."""
-PROGRAMS = ("unshare", "mount", "sh")
+REQUIRED_PROGRAMS = ("unshare", "mount", "sh")
 """The required commands; all are in essential packages of Debian."""
-ENTER = (
+ENTER_SCRIPT = (
     'if [ -n "$1" ]; then echo "$1" >/proc/sys/kernel/hostname; fi && '
     'if [ -s "$2/resolv.conf" ]; then mount --bind "$2/resolv.conf" /etc/resolv.conf; fi && '
     'if [ -e /etc/hosts ]; then mount --bind "$2/hosts" /etc/hosts; fi || exit 1; shift 2; exec "$@"'
@@ -53,8 +53,8 @@ log = Log(name="orchestrator.network")
 class BridgeNetwork:
     """The pod network of one data directory: a bridge, and a network namespace for each pod.
 
-    If ``network`` is None, an unused network of ``POOL`` is chosen, the same at each start if possible. ``ipv6`` is the
-    IPv6 pod range of a dual-stack cluster.
+    If ``network`` is None, an unused network of ``POD_NETWORK_POOL`` is chosen, the same at each start if possible.
+    ``ipv6`` is the IPv6 pod range of a dual-stack cluster.
     """
 
     shared = False
@@ -69,19 +69,19 @@ class BridgeNetwork:
         self._number = int(digest[:8], 16)
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="netlink")
         """A separate thread for netlink calls, because it enters the namespaces of pods."""
-        self.addresses = Addresses(network or POOL)
+        self.addresses = AddressAllocator(network or POD_NETWORK_POOL)
 
     async def prepare(self) -> None:
         """Create the bridge, or find the existing one. Raises ``OSError`` if this machine does not allow it."""
-        missing = [name for name in PROGRAMS if shutil.which(name) is None]
+        missing = [name for name in REQUIRED_PROGRAMS if shutil.which(name) is None]
         if missing:
             raise FileNotFoundError(errno.ENOENT, f"no program {', '.join(missing)}")
-        network = await self._run(self._make_bridge)
-        self.addresses = Addresses(network, self._number)
-        for each in filter(None, (network, self.ipv6)):
-            problem = await self._run(firewall.allow_egress, self.name, str(each))
-            if problem:
-                log.warning("pods reach this machine only", network=str(each), reason=problem)
+        network = await self._run_in_netlink_thread(self._make_bridge)
+        self.addresses = AddressAllocator(network, self._number)
+        for subnet in filter(None, (network, self.ipv6)):
+            error = await self._run_in_netlink_thread(firewall.allow_egress, self.name, str(subnet))
+            if error:
+                log.warning("pods reach this machine only", network=str(subnet), reason=error)
 
     def ipv6_of(self, ip: str) -> str:
         if self.ipv6 is None:
@@ -91,52 +91,54 @@ class BridgeNetwork:
     async def release(self, *, keep: bool) -> None:
         """Release the network. With ``keep`` the bridge remains for running pods."""
         if not keep:
-            await self._run(self._remove)
+            await self._run_in_netlink_thread(self._remove_bridge)
         self._thread.shutdown(wait=False)
 
-    def command(self, config: SandboxConfig, folder: Path, command: list[str]) -> list[str]:
+    def wrap_command(self, config: SandboxConfig, folder: Path, command: list[str]) -> list[str]:
         (folder / "resolv.conf").write_text(resolver_text(config))
-        own = [] if config.host_network else ["--net", "--uts"]
-        spaces = ["unshare", *own, "--mount", "--propagation", "slave", "--"]
+        own_namespaces = [] if config.host_network else ["--net", "--uts"]
+        unshare = ["unshare", *own_namespaces, "--mount", "--propagation", "slave", "--"]
         hostname = "" if config.host_network else config.kernel_hostname
-        return [*spaces, "sh", "-c", ENTER, "sh", hostname, str(folder), *command]
+        return [*unshare, "sh", "-c", ENTER_SCRIPT, "sh", hostname, str(folder), *command]
 
     async def attach(self, sandbox_id: str, ip: str, pid: int) -> None:
-        await self._run(self._attach, f"pd{hashlib.sha256(sandbox_id.encode()).hexdigest()[:12]}", ip, pid)
+        await self._run_in_netlink_thread(
+            self._attach_veth, f"pd{hashlib.sha256(sandbox_id.encode()).hexdigest()[:12]}", ip, pid
+        )
 
-    async def _run(self, call: Callable[..., Any], *arguments: Any) -> Any:
-        return await asyncio.get_running_loop().run_in_executor(self._thread, _translated, call, arguments)
+    async def _run_in_netlink_thread(self, call: Callable[..., Any], *arguments: Any) -> Any:
+        return await asyncio.get_running_loop().run_in_executor(self._thread, _call_translating_errors, call, arguments)
 
     def _make_bridge(self) -> ipaddress.IPv4Network:
         from pyroute2 import IPRoute
 
         with IPRoute() as netlink:
-            found = netlink.link_lookup(ifname=self.name)
-            network = self._wanted or (_network_of(netlink, found[0]) if found else None)
-            network = network or free_network(netlink, POOL, PREFIX, self._number)
-            if not found:
+            indexes = netlink.link_lookup(ifname=self.name)
+            network = self._wanted or (_interface_ipv4_network(netlink, indexes[0]) if indexes else None)
+            network = network or find_free_network(netlink, POD_NETWORK_POOL, PREFIX_LENGTH, self._number)
+            if not indexes:
                 # Without its own MAC address a bridge takes that of a port. Whenever it changed, pods would have to
                 # resolve the gateway again.
-                mac = "0a:70:" + ":".join(f"{self._number:08x}"[at : at + 2] for at in (0, 2, 4, 6))
+                mac = "0a:70:" + ":".join(f"{self._number:08x}"[offset : offset + 2] for offset in (0, 2, 4, 6))
                 netlink.link("add", ifname=self.name, kind="bridge", address=mac)
-                found = netlink.link_lookup(ifname=self.name)
-            if _network_of(netlink, found[0]) != network:
-                netlink.addr("add", index=found[0], address=str(network[1]), prefixlen=network.prefixlen)
+                indexes = netlink.link_lookup(ifname=self.name)
+            if _interface_ipv4_network(netlink, indexes[0]) != network:
+                netlink.addr("add", index=indexes[0], address=str(network[1]), prefixlen=network.prefixlen)
             if self.ipv6 is not None:
-                add_ipv6(netlink, found[0], str(self.ipv6[1]), self.ipv6.prefixlen)
-            netlink.link("set", index=found[0], state="up")
+                add_ipv6(netlink, indexes[0], str(self.ipv6[1]), self.ipv6.prefixlen)
+            netlink.link("set", index=indexes[0], state="up")
         return network
 
-    def _remove(self) -> None:
+    def _remove_bridge(self) -> None:
         from pyroute2 import IPRoute
 
         with IPRoute() as netlink:
             for index in netlink.link_lookup(ifname=self.name):
-                for network in _networks_of(netlink, index):
+                for network in _interface_networks(netlink, index):
                     firewall.remove_egress(self.name, str(network))
                 netlink.link("del", index=index)
 
-    def _attach(self, name: str, ip: str, pid: int) -> None:
+    def _attach_veth(self, name: str, ip: str, pid: int) -> None:
         from pyroute2 import IPRoute, netns
 
         with IPRoute() as netlink:
@@ -148,12 +150,12 @@ class BridgeNetwork:
         netns.pushns(f"/proc/{pid}/ns/net")
         try:
             with IPRoute() as netlink:
-                for own in netlink.link_lookup(ifname="lo"):
-                    netlink.link("set", index=own, state="up")
+                for loopback in netlink.link_lookup(ifname="lo"):
+                    netlink.link("set", index=loopback, state="up")
                 [index] = netlink.link_lookup(ifname=INTERFACE)
-                if IPV6.exists():
-                    for name, value in (ONE_FAMILY if self.ipv6 is None else TWO_FAMILIES).items():
-                        (IPV6 / name).write_text(value)
+                if IPV6_SYSCTL_FOLDER.exists():
+                    for name, value in (SINGLE_STACK_SYSCTLS if self.ipv6 is None else DUAL_STACK_SYSCTLS).items():
+                        (IPV6_SYSCTL_FOLDER / name).write_text(value)
                 netlink.addr("add", index=index, address=ip, prefixlen=network.prefixlen)
                 netlink.link("set", index=index, state="up")
                 netlink.route("add", dst="default", gateway=str(network[1]))
@@ -166,12 +168,12 @@ class BridgeNetwork:
 
 def add_ipv6(netlink: IPRoute, index: int, address: str, length: int) -> None:
     """Add an IPv6 address to an interface, unless the interface already has it."""
-    held = {one.get_attr("IFA_ADDRESS") for one in netlink.get_addr(family=socket.AF_INET6, index=index)}
-    if address not in held:
-        netlink.addr("add", index=index, address=address, prefixlen=length, flags=AT_ONCE)
+    existing = {entry.get_attr("IFA_ADDRESS") for entry in netlink.get_addr(family=socket.AF_INET6, index=index)}
+    if address not in existing:
+        netlink.addr("add", index=index, address=address, prefixlen=length, flags=IFA_F_NODAD)
 
 
-def _translated(call: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:
+def _call_translating_errors(call: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:
     """Call a function and turn netlink errors into ``OSError``."""
     from pyroute2.netlink.exceptions import NetlinkError
 
@@ -181,22 +183,24 @@ def _translated(call: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:
         raise OSError(error.code, str(error)) from error
 
 
-def _network_of(netlink: IPRoute, index: int) -> ipaddress.IPv4Network | None:
-    return next((one for one in _networks_of(netlink, index) if isinstance(one, ipaddress.IPv4Network)), None)
+def _interface_ipv4_network(netlink: IPRoute, index: int) -> ipaddress.IPv4Network | None:
+    return next(
+        (network for network in _interface_networks(netlink, index) if isinstance(network, ipaddress.IPv4Network)), None
+    )
 
 
-def _networks_of(netlink: IPRoute, index: int) -> list[ipaddress.IPv4Network | ipaddress.IPv6Network]:
+def _interface_networks(netlink: IPRoute, index: int) -> list[ipaddress.IPv4Network | ipaddress.IPv6Network]:
     """The networks in which an interface has addresses, without the link-local one."""
-    found = [
+    networks = [
         ipaddress.ip_network(f"{address.get_attr('IFA_ADDRESS')}/{address['prefixlen']}", strict=False)
         for address in netlink.get_addr(index=index)
     ]
-    return [network for network in found if not network.is_link_local]
+    return [network for network in networks if not network.is_link_local]
 
 
-def free_network(netlink: IPRoute, pool: ipaddress.IPv4Network, prefix: int, start: int) -> ipaddress.IPv4Network:
+def find_free_network(netlink: IPRoute, pool: ipaddress.IPv4Network, prefix: int, start: int) -> ipaddress.IPv4Network:
     """A network of ``pool`` to which this machine has no route. The search begins at number ``start``."""
-    used = _routed(netlink)
+    used = _routed_networks(netlink)
     networks = list(pool.subnets(new_prefix=prefix))
     for offset in range(len(networks)):
         network = networks[(start + offset) % len(networks)]
@@ -205,14 +209,14 @@ def free_network(netlink: IPRoute, pool: ipaddress.IPv4Network, prefix: int, sta
     raise OSError(errno.EADDRINUSE, f"expected a free network in {pool}, found routes to all of it")
 
 
-def _routed(netlink: IPRoute) -> list[ipaddress.IPv4Network]:
+def _routed_networks(netlink: IPRoute) -> list[ipaddress.IPv4Network]:
     """The networks to which this machine has routes, without the default route."""
-    found = []
+    networks = []
     for route in netlink.get_routes(family=2):
-        to = route.get_attr("RTA_DST")
-        if to:
-            found.append(ipaddress.IPv4Network(f"{to}/{route['dst_len']}", strict=False))
-    return found
+        destination = route.get_attr("RTA_DST")
+        if destination:
+            networks.append(ipaddress.IPv4Network(f"{destination}/{route['dst_len']}", strict=False))
+    return networks
 
 
 def resolver_text(config: SandboxConfig) -> str:

@@ -16,60 +16,61 @@ import msgspec
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.figures import start_ticks
-from orchestrator.kubelet.runtime.process.link import State, is_served, pack
-from orchestrator.kubelet.runtime.runtime import Container, ContainerConfig, Sandbox, SandboxConfig
+from orchestrator.kubelet.runtime.process.link import ShimContainerState, is_shim_listening, pack_frame
+from orchestrator.kubelet.runtime.runtime import ContainerConfig, RuntimeContainer, Sandbox, SandboxConfig
 
-ROOT = Path(__file__).parents[4]
-SHIM = (
-    f"import sys; sys.path.insert(0, {str(ROOT)!r}); from orchestrator.kubelet.runtime.process.shim import main; main()"
+PACKAGE_ROOT = Path(__file__).parents[4]
+SHIM_BOOTSTRAP = (
+    f"import sys; sys.path.insert(0, {str(PACKAGE_ROOT)!r}); "
+    "from orchestrator.kubelet.runtime.process.shim import main; main()"
 )
 """The shim is imported and not run as a file, so that Python caches its bytecode."""
 SHIM_START_SECONDS = 10.0
-LOST = 137
+LOST_EXIT_CODE = 137
 
 
-class Made(msgspec.Struct, frozen=True):
+class StoredContainer(msgspec.Struct, frozen=True):
     """The contents of ``container.json``: all that is needed to start the container or to run an exec in it."""
 
-    container: Container
+    container: RuntimeContainer
     spec: dict[str, Any]
 
 
-class Stored(msgspec.Struct, frozen=True):
+class StoredPod(msgspec.Struct, frozen=True):
     """The contents of ``pod.json``."""
 
     config: SandboxConfig
     sandbox: Sandbox
 
 
-def inside(root: Path, path: str) -> Path:
+def resolve_inside(root: Path, path: str) -> Path:
     """Resolve ``path`` as if ``root`` were the root directory. The result is never outside of it."""
     return root / os.path.normpath("/" + path).lstrip("/")
 
 
-def store_pod(folder: Path, stored: Stored) -> None:
+def store_pod(folder: Path, stored: StoredPod) -> None:
     new = folder / "pod.json.new"
     new.write_bytes(msgspec.json.encode(stored))
     new.rename(folder / "pod.json")
 
 
-def make_folder(folder: Path, stored: Stored) -> None:
+def create_pod_folder(folder: Path, stored: StoredPod) -> None:
     folder.mkdir(parents=True, exist_ok=True, mode=0o700)
     store_pod(folder, stored)
 
 
 def shim_command(folder: Path) -> list[str]:
-    return [sys.executable, "-I", "-S", "-c", SHIM, str(folder)]
+    return [sys.executable, "-I", "-S", "-c", SHIM_BOOTSTRAP, str(folder)]
 
 
 def start_shim(folder: Path, command: list[str]) -> int:
     """Start a shim, which is not a child of the daemon and survives it. Returns its pid. Raises ``RuntimeFailure``."""
     try:
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=SHIM_START_SECONDS)
+        result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=SHIM_START_SECONDS)
     except subprocess.TimeoutExpired:
         raise RuntimeFailure("ShimFailed", f"the shim did not start within {SHIM_START_SECONDS:g} s") from None
-    if done.returncode != 0:
-        raise RuntimeFailure("ShimFailed", done.stderr.decode(errors="replace").strip()[-512:])
+    if result.returncode != 0:
+        raise RuntimeFailure("ShimFailed", result.stderr.decode(errors="replace").strip()[-512:])
     return shim_pid(folder)
 
 
@@ -77,7 +78,7 @@ def shim_pid(folder: Path) -> int:
     return int((folder / "shim.pid").read_text())
 
 
-def make_container(folder: Path, made: Made, config: ContainerConfig, working_dir: str) -> None:
+def create_container_folder(folder: Path, stored: StoredContainer, config: ContainerConfig, working_dir: str) -> None:
     """Create a container's directory and ``container.json``.
 
     Volumes become symbolic links unless the shim mounts them.
@@ -85,41 +86,43 @@ def make_container(folder: Path, made: Made, config: ContainerConfig, working_di
     root = folder / "root"
     folder.mkdir(exist_ok=True, mode=0o755)
     root.mkdir(exist_ok=True)
-    for mount in () if made.spec["mounts"] else config.mounts:
-        target = inside(root, mount.target)
+    for mount in () if stored.spec["mounts"] else config.mounts:
+        target = resolve_inside(root, mount.target)
         target.parent.mkdir(parents=True, exist_ok=True)
         if not target.is_symlink() and not target.exists():
             target.symlink_to(mount.source)
-    message = inside(root, config.termination_message_path)
+    message = resolve_inside(root, config.termination_message_path)
     message.parent.mkdir(parents=True, exist_ok=True)
-    if made.spec["mounts"]:
+    if stored.spec["mounts"]:
         message.touch()
         message.chmod(0o666)
-    inside(root, working_dir).mkdir(parents=True, exist_ok=True)
+    resolve_inside(root, working_dir).mkdir(parents=True, exist_ok=True)
     new = folder / "container.json.new"
     new.touch(mode=0o600)
-    new.write_bytes(msgspec.json.encode(made))
+    new.write_bytes(msgspec.json.encode(stored))
     new.rename(folder / "container.json")
 
 
-def read_made(folder: Path) -> list[Made]:
-    found = [msgspec.json.decode(path.read_bytes(), type=Made) for path in folder.glob("*/container.json")]
-    return sorted(found, key=lambda made: made.container.created_at)
+def read_stored_containers(folder: Path) -> list[StoredContainer]:
+    containers = [
+        msgspec.json.decode(path.read_bytes(), type=StoredContainer) for path in folder.glob("*/container.json")
+    ]
+    return sorted(containers, key=lambda stored: stored.container.created_at)
 
 
-def read_states(folder: Path, made: dict[str, Made]) -> dict[str, State]:
-    found = {}
-    for key, one in made.items():
+def read_states(folder: Path, containers: dict[str, StoredContainer]) -> dict[str, ShimContainerState]:
+    states = {}
+    for key, stored in containers.items():
         try:
-            found[key] = marshal.loads(
-                (folder / f"{one.container.name}.{one.container.attempt}" / "state").read_bytes()
+            states[key] = marshal.loads(
+                (folder / f"{stored.container.name}.{stored.container.attempt}" / "state").read_bytes()
             )
         except (FileNotFoundError, EOFError, ValueError):
             continue
-    return found
+    return states
 
 
-def end_leftovers(states: dict[str, State]) -> dict[str, State]:
+def kill_orphaned_containers(states: dict[str, ShimContainerState]) -> dict[str, ShimContainerState]:
     """Kill containers that outlived their shim, because nothing records their logs and exit any more."""
     ended = {}
     for key, state in states.items():
@@ -132,7 +135,7 @@ def end_leftovers(states: dict[str, State]) -> dict[str, State]:
             state = {
                 **state,
                 "finished": time.time_ns(),
-                "code": LOST,
+                "code": LOST_EXIT_CODE,
                 "signal": int(signal.SIGKILL),
                 "reason": "Error",
             }
@@ -149,16 +152,16 @@ def end_shim(folder: Path) -> None:
     try:
         with socket.socket(socket.AF_UNIX) as shim:
             shim.connect(f"/proc/self/fd/{descriptor}/shim.sock")
-            shim.sendall(pack("end"))
+            shim.sendall(pack_frame("end"))
     except OSError:
         return
     finally:
         os.close(descriptor)
-    wait_for_end(folder)
+    wait_for_shim_exit(folder)
 
 
-def wait_for_end(folder: Path) -> None:
+def wait_for_shim_exit(folder: Path) -> None:
     for _ in range(200):
-        if not is_served(folder):
+        if not is_shim_listening(folder):
             return
         time.sleep(0.005)

@@ -7,8 +7,8 @@ import platform
 import shutil
 from pathlib import Path
 
-from orchestrator.client.node_usage import Disk, MachineUsage
-from orchestrator.kubelet.runtime.runtime import Machine
+from orchestrator.client.node_usage import FilesystemStats, MachineUsage
+from orchestrator.kubelet.runtime.runtime import MachineInfo
 
 TICK_NANOSECONDS = 1_000_000_000 // os.sysconf("SC_CLK_TCK")
 PAGE_BYTES = os.sysconf("SC_PAGE_SIZE")
@@ -29,9 +29,9 @@ def start_ticks(pid: int) -> int:
     return int(fields[19]) if fields and fields[0] != b"Z" else 0
 
 
-def sessions(leaders: set[int]) -> dict[int, tuple[int, int]]:
+def session_usage(leaders: set[int]) -> dict[int, tuple[int, int]]:
     """CPU nanoseconds and resident bytes of the sessions with these leaders, by the leader's pid."""
-    found: dict[int, tuple[int, int]] = {}
+    usage: dict[int, tuple[int, int]] = {}
     for name in os.listdir(PROC):
         if not name.isdigit():
             continue
@@ -39,38 +39,38 @@ def sessions(leaders: set[int]) -> dict[int, tuple[int, int]]:
         if not fields or int(fields[3]) not in leaders:
             continue
         leader = int(fields[3])
-        cpu, memory = found.get(leader, (0, 0))
-        cpu += sum(map(int, fields[11:15])) * TICK_NANOSECONDS or _short_time(int(name))
-        found[leader] = (cpu, memory + int(fields[21]) * PAGE_BYTES)
-    return found
+        cpu, memory = usage.get(leader, (0, 0))
+        cpu += sum(map(int, fields[11:15])) * TICK_NANOSECONDS or _subtick_cpu_time(int(name))
+        usage[leader] = (cpu, memory + int(fields[21]) * PAGE_BYTES)
+    return usage
 
 
-def members(leader: int) -> list[int]:
+def session_pids(leader: int) -> list[int]:
     """The processes of the session with this leader."""
     numbers = [int(name) for name in os.listdir(PROC) if name.isdigit()]
     return [pid for pid in numbers if (fields := stat_fields(pid)) and int(fields[3]) == leader]
 
 
-def _short_time(pid: int) -> int:
+def _subtick_cpu_time(pid: int) -> int:
     """The CPU nanoseconds of a process that used less than a clock tick. metrics-server drops pods that report 0."""
-    words = _text(f"/proc/{pid}/schedstat").split()
-    return int(words[0]) if words else 0
+    fields = _read_text_or_empty(f"/proc/{pid}/schedstat").split()
+    return int(fields[0]) if fields else 0
 
 
 def machine_usage(folder: Path) -> MachineUsage | None:
     """The usage of this machine, and of the disk with ``folder``. None if the system has no /proc."""
-    words = dict(line.partition(" ")[::2] for line in _text("/proc/stat").splitlines())
-    memory = dict(line.partition(":")[::2] for line in _text("/proc/meminfo").splitlines())
-    if "cpu" not in words or "MemTotal" not in memory:
+    stat = dict(line.partition(" ")[::2] for line in _read_text_or_empty("/proc/stat").splitlines())
+    memory = dict(line.partition(":")[::2] for line in _read_text_or_empty("/proc/meminfo").splitlines())
+    if "cpu" not in stat or "MemTotal" not in memory:
         return None
-    user, nice, system, _, _, *interrupts = map(int, words["cpu"].split()[:8])
+    user, nice, system, _, _, *interrupts = map(int, stat["cpu"].split()[:8])
     total, free, cache = (int(memory.get(key, "0").split()[0]) for key in ("MemTotal", "MemFree", "Inactive(file)"))
     return MachineUsage(
         cpu_nanoseconds=(user + nice + system + sum(interrupts)) * TICK_NANOSECONDS,
         memory_bytes=max(total - free - cache, 0) * 1024,
         cores=os.cpu_count() or 1,
         memory_capacity_bytes=total * 1024,
-        started_at=float(words.get("btime", "0")),
+        started_at=float(stat.get("btime", "0")),
         disk=disk_usage(folder),
         memory_available_bytes=int(memory["MemAvailable"].split()[0]) * 1024 if "MemAvailable" in memory else None,
         inactive_file_bytes=cache * 1024,
@@ -78,23 +78,23 @@ def machine_usage(folder: Path) -> MachineUsage | None:
     )
 
 
-def process_ids() -> tuple[int, int] | None:
+def pid_availability() -> tuple[int, int] | None:
     """How many ids for processes and threads are free, and how many there are. None if the system does not tell."""
     try:
-        limit = min(int(_text(f"/proc/sys/kernel/{name}")) for name in ("pid_max", "threads-max"))
-        return max(limit - int(_text("/proc/loadavg").split()[3].partition("/")[2]), 0), limit
+        limit = min(int(_read_text_or_empty(f"/proc/sys/kernel/{name}")) for name in ("pid_max", "threads-max"))
+        return max(limit - int(_read_text_or_empty("/proc/loadavg").split()[3].partition("/")[2]), 0), limit
     except (IndexError, ValueError):
         return None
 
 
-def disk_usage(folder: Path) -> Disk:
-    found = os.statvfs(folder)
-    size = found.f_frsize
-    used = (found.f_blocks - found.f_bfree) * size
-    return Disk(found.f_blocks * size, found.f_bavail * size, used, found.f_files, found.f_ffree)
+def disk_usage(folder: Path) -> FilesystemStats:
+    stats = os.statvfs(folder)
+    size = stats.f_frsize
+    used = (stats.f_blocks - stats.f_bfree) * size
+    return FilesystemStats(stats.f_blocks * size, stats.f_bavail * size, used, stats.f_files, stats.f_ffree)
 
 
-def _text(path: str) -> str:
+def _read_text_or_empty(path: str) -> str:
     try:
         return Path(path).read_text().strip()
     except OSError:
@@ -102,16 +102,16 @@ def _text(path: str) -> str:
 
 
 def _os_name() -> str:
-    for line in _text("/etc/os-release").splitlines():
+    for line in _read_text_or_empty("/etc/os-release").splitlines():
         if line.startswith("PRETTY_NAME="):
             return line.split("=", 1)[1].strip('"')
     return "Linux"
 
 
-def machine(folder: Path, runtime_version: str) -> Machine:
+def read_machine_info(folder: Path, runtime_version: str) -> MachineInfo:
     """This machine as a node. Its storage is that of the disk with ``folder``."""
     names = {"x86_64": "amd64", "aarch64": "arm64"}
-    return Machine(
+    return MachineInfo(
         cpu_millis=(os.cpu_count() or 1) * 1000,
         memory_bytes=os.sysconf("SC_PHYS_PAGES") * PAGE_BYTES,
         storage_bytes=shutil.disk_usage(folder).total,
@@ -120,6 +120,6 @@ def machine(folder: Path, runtime_version: str) -> Machine:
         operating_system=platform.system().lower(),
         kernel_version=platform.release(),
         os_image=_os_name(),
-        machine_id=_text("/etc/machine-id"),
-        boot_id=_text("/proc/sys/kernel/random/boot_id"),
+        machine_id=_read_text_or_empty("/etc/machine-id"),
+        boot_id=_read_text_or_empty("/proc/sys/kernel/random/boot_id"),
     )

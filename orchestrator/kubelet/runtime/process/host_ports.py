@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 from collections.abc import Sequence
 
-from orchestrator.apimachinery.addresses import in_url
+from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.relay import TcpRelay, UdpRelay
 from orchestrator.kubelet.runtime.runtime import HostPort
@@ -18,7 +18,7 @@ Relay = TcpRelay | UdpRelay
 RELAYS: dict[str, type[TcpRelay] | type[UdpRelay]] = {"TCP": TcpRelay, "UDP": UdpRelay}
 
 
-class HostPorts:
+class HostPortForwarder:
     """Forwards the host ports of a node's pods through relays.
 
     With ``shared``, pods use the machine's ports, so a program that listens on all addresses needs no relay. A port is
@@ -31,43 +31,50 @@ class HostPorts:
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
     async def open(self, pod_uid: str, addresses: Sequence[str], ports: tuple[HostPort, ...]) -> None:
-        """``addresses`` are those of the pod, of one or both IP families. Raises ``RuntimeFailure`` if a port is in
-        use."""
+        """Forward the host ports of a pod. ``addresses`` are those of the pod, of one or both IP families.
+
+        Raises ``RuntimeFailure`` if a port is in use.
+        """
         if not ports or pod_uid in self._relays:
             return
         self._relays[pod_uid] = []
         if self._shared:
-            task = asyncio.create_task(self._open_later(pod_uid, addresses, ports), name=f"host ports {pod_uid}")
+            task = asyncio.create_task(
+                self._open_when_listening(pod_uid, addresses, ports), name=f"host ports {pod_uid}"
+            )
             self._tasks[pod_uid] = task
             return
         try:
             for port in ports:
-                await self._open(pod_uid, addresses, port)
+                await self._open_relay(pod_uid, addresses, port)
         except RuntimeFailure:
             self.close(pod_uid)
             raise
 
-    async def _open(self, pod_uid: str, addresses: Sequence[str], port: HostPort) -> None:
+    async def _open_relay(self, pod_uid: str, addresses: Sequence[str], port: HostPort) -> None:
         if port.protocol not in RELAYS:
             text = f"the process runtime forwards host ports of TCP and UDP, not of {port.protocol}"
             raise RuntimeFailure("HostPortFailed", text)
         address = port.address or "0.0.0.0"
-        same_family_first = sorted(addresses, key=lambda one: (":" in one) is not (":" in address))
-        backs = ((one, port.container_port) for one in same_family_first)
-        relay = RELAYS[port.protocol]((address, port.port), *backs)
+        same_family_first = sorted(addresses, key=lambda pod_address: (":" in pod_address) is not (":" in address))
+        backends = ((pod_address, port.container_port) for pod_address in same_family_first)
+        relay = RELAYS[port.protocol]((address, port.port), *backends)
         try:
             await relay.open()
         except OSError as failure:
-            text = f"cannot listen on host port {in_url(address)}:{port.port} ({port.protocol}): {failure.strerror}"
+            text = (
+                f"cannot listen on host port {format_url_host(address)}:{port.port} ({port.protocol}): "
+                f"{failure.strerror}"
+            )
             raise RuntimeFailure("HostPortFailed", text) from failure
         self._relays[pod_uid].append(relay)
 
-    async def _open_later(self, pod_uid: str, addresses: Sequence[str], ports: tuple[HostPort, ...]) -> None:
+    async def _open_when_listening(self, pod_uid: str, addresses: Sequence[str], ports: tuple[HostPort, ...]) -> None:
         for port in ports:
             if port.protocol == "TCP":
-                await _until_listening(addresses[0], port.container_port)
+                await _wait_until_listening(addresses[0], port.container_port)
             with contextlib.suppress(RuntimeFailure):  # The pod's program may itself listen on the host port.
-                await self._open(pod_uid, addresses, port)
+                await self._open_relay(pod_uid, addresses, port)
 
     def close(self, pod_uid: str) -> None:
         task = self._tasks.pop(pod_uid, None)
@@ -81,7 +88,7 @@ class HostPorts:
             self.close(pod_uid)
 
 
-async def _until_listening(ip: str, port: int) -> None:
+async def _wait_until_listening(ip: str, port: int) -> None:
     while True:
         try:
             _, writer = await asyncio.open_connection(ip, port)

@@ -9,9 +9,9 @@ from shutil import which
 
 import msgspec
 
-from orchestrator.kubelet.runtime.errors import ImageFailure, never_pulled
+from orchestrator.kubelet.runtime.errors import ImageFailure, never_pull_error
 
-FOLDER = Path(__file__).parent.parent / "images"
+BUILT_IN_FOLDER = Path(__file__).parent.parent / "images"
 DEFAULT_REGISTRIES = ("docker.io/library/", "docker.io/")
 
 
@@ -24,7 +24,7 @@ class Program(msgspec.Struct, frozen=True):
     shell: bool = False
     """Whether arguments may be a whole command, as for the image of busybox: ``sh -c date``, ``date``."""
 
-    def run_by(self, command: Sequence[str], args: Sequence[str]) -> list[str]:
+    def build_argv(self, command: Sequence[str], args: Sequence[str]) -> list[str]:
         """What a container with this command and these arguments runs."""
         if command:
             return [*command, *args]
@@ -33,7 +33,7 @@ class Program(msgspec.Struct, frozen=True):
         return [*self.argv, *args]
 
 
-WEB = Program((sys.executable, "-I", "-S", str(FOLDER / "web.py")), {"PORT": "8080"})
+WEB = Program((sys.executable, "-I", "-S", str(BUILT_IN_FOLDER / "web.py")), {"PORT": "8080"})
 SHELL = Program(("/bin/sh",), shell=True)
 PAUSE = Program(("/bin/sh", "-c", "trap 'exit 0' TERM INT; while :; do sleep 3600 & wait $!; done"))
 
@@ -47,8 +47,9 @@ BUILT_IN: Mapping[str, Program] = {
 }
 
 
-class Images:
-    """Looks up the full name first, then the name without tag or digest, then without the default registry."""
+class ImagePrograms:
+    """The programs by image name. A lookup tries the full name first, then the name without tag or digest, then without
+    the default registry."""
 
     def __init__(self, programs: Mapping[str, Program] | None = None) -> None:
         self._programs = {**BUILT_IN, **(programs or {})}
@@ -58,7 +59,7 @@ class Images:
         return sorted((name, program.argv) for name, program in self._programs.items())
 
     def find(self, image: str) -> Program | None:
-        for name in _names(image):
+        for name in _candidate_names(image):
             if name in self._programs:
                 return self._programs[name]
         return None
@@ -69,17 +70,17 @@ class Images:
         if program is not None:
             return program
         if policy == "Never":
-            raise never_pulled(image)
+            raise never_pull_error(image)
         built_in = ", ".join(sorted(BUILT_IN))
         raise ImageFailure(
             "ErrImagePull",
             f'the process runtime has no program for image "{image}": register one in the configuration '
-            f"(images: {{{_names(image)[-1]}: [program, argument]}}), use a built-in image ({built_in}), "
+            f"(images: {{{_candidate_names(image)[-1]}: [program, argument]}}), use a built-in image ({built_in}), "
             "or run the node with the docker runtime",
         )
 
 
-def _names(image: str) -> list[str]:
+def _candidate_names(image: str) -> list[str]:
     """The names under which an image may be registered, the most specific first."""
     bare = image.split("@", 1)[0]
     head, slash, last = bare.rpartition("/")

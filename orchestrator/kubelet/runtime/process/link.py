@@ -19,11 +19,11 @@ CALL_SECONDS = 10.0
 MAX_CALLS = 64
 """The most calls to a shim that may wait for a reply at the same time."""
 
-State = dict[str, Any]
+ShimContainerState = dict[str, Any]
 """A container's state from the shim: id, pid, ticks, started, finished (nanoseconds), code, signal, reason, message."""
 
 
-async def connect(folder: Path) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+async def connect_to_shim(folder: Path) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
     """Connect to ``shim.sock`` in ``folder``, whose path may exceed the limit for sockets. Raises ``OSError``."""
     descriptor = os.open(folder, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
@@ -32,7 +32,7 @@ async def connect(folder: Path) -> tuple[asyncio.StreamReader, asyncio.StreamWri
         os.close(descriptor)
 
 
-def is_served(folder: Path) -> bool:
+def is_shim_listening(folder: Path) -> bool:
     """Whether a shim accepts connections in ``folder``. Blocking."""
     try:
         descriptor = os.open(folder, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
@@ -45,7 +45,7 @@ def is_served(folder: Path) -> bool:
         os.close(descriptor)
 
 
-def pack(*frame: Any) -> bytes:
+def pack_frame(*frame: Any) -> bytes:
     data = marshal.dumps(frame, MARSHAL_VERSION)
     return len(data).to_bytes(4, "big") + data
 
@@ -57,51 +57,54 @@ async def read_frame(reader: asyncio.StreamReader) -> tuple[Any, ...]:
     return frame
 
 
-class Link:
-    """Calls ``changed`` with the states of all containers, and ``lost`` when the shim has died."""
+class ShimClient:
+    """The connection to a shim. It calls ``on_change`` with the states of all containers, and ``on_lost`` when the shim
+    has died."""
 
-    def __init__(self, folder: Path, changed: Callable[[list[State]], None], lost: Callable[[], None]) -> None:
+    def __init__(
+        self, folder: Path, on_change: Callable[[list[ShimContainerState]], None], on_lost: Callable[[], None]
+    ) -> None:
         self._folder = folder
-        self._changed = changed
-        self._lost = lost
-        self._waiting: deque[asyncio.Future[list[State]]] = deque()
+        self._on_change = on_change
+        self._on_lost = on_lost
+        self._pending_calls: deque[asyncio.Future[list[ShimContainerState]]] = deque()
         self._writer: asyncio.StreamWriter | None = None
         self._task: asyncio.Task[None] | None = None
 
     async def open(self) -> None:
         """Connect and subscribe to state changes. Raises ``OSError`` if no shim answers."""
-        reader, self._writer = await connect(self._folder)
-        self._task = asyncio.create_task(self._read(reader), name=f"shim {self._folder.name}")
+        reader, self._writer = await connect_to_shim(self._folder)
+        self._task = asyncio.create_task(self._read_frames(reader), name=f"shim {self._folder.name}")
         await self.call("watch")
 
-    async def call(self, *frame: Any) -> list[State]:
+    async def call(self, *frame: Any) -> list[ShimContainerState]:
         """Call the shim. Raises ``RuntimeFailure`` if it refuses or has died."""
-        if self._writer is None or len(self._waiting) >= MAX_CALLS:
+        if self._writer is None or len(self._pending_calls) >= MAX_CALLS:
             raise RuntimeFailure("ShimGone", f"the shim of pod {self._folder.name} does not answer")
-        future: asyncio.Future[list[State]] = asyncio.get_running_loop().create_future()
-        self._waiting.append(future)
-        self._writer.write(pack(*frame))
+        future: asyncio.Future[list[ShimContainerState]] = asyncio.get_running_loop().create_future()
+        self._pending_calls.append(future)
+        self._writer.write(pack_frame(*frame))
         try:
             return await asyncio.wait_for(asyncio.shield(future), CALL_SECONDS)
         except TimeoutError:
             raise RuntimeFailure("ShimSilent", f"{frame[0]}: no answer within {CALL_SECONDS:g} s") from None
 
-    async def _read(self, reader: asyncio.StreamReader) -> None:
+    async def _read_frames(self, reader: asyncio.StreamReader) -> None:
         try:
             while True:
-                self._take(await read_frame(reader))
+                self._handle_frame(await read_frame(reader))
         except (OSError, asyncio.IncompleteReadError):
-            self._end()
-            self._lost()
+            self._close_and_fail_calls()
+            self._on_lost()
 
-    def _take(self, frame: tuple[Any, ...]) -> None:
+    def _handle_frame(self, frame: tuple[Any, ...]) -> None:
         if frame[0] == "states":
-            self._changed(frame[1])
+            self._on_change(frame[1])
             return
-        future = self._waiting.popleft()
+        future = self._pending_calls.popleft()
         if frame[0] == "ok" and frame[1]:
             # Report the states now: the awaiting caller resumes only after later frames have been handled.
-            self._changed(frame[1])
+            self._on_change(frame[1])
         if future.done():
             return
         if frame[0] == "ok":
@@ -109,14 +112,14 @@ class Link:
         else:
             future.set_exception(RuntimeFailure(str(frame[1]), str(frame[2])))
 
-    def _end(self) -> None:
+    def _close_and_fail_calls(self) -> None:
         if self._writer is not None:
             self._writer.close()
             self._writer = None
-        for future in self._waiting:
+        for future in self._pending_calls:
             if not future.done():
                 future.set_exception(RuntimeFailure("ShimGone", f"the shim of pod {self._folder.name} is gone"))
-        self._waiting.clear()
+        self._pending_calls.clear()
 
     async def close(self) -> None:
         """Close the connection. The shim keeps running."""
@@ -124,4 +127,4 @@ class Link:
             self._task.cancel()
             with contextlib.suppress(asyncio.CancelledError):
                 await self._task
-        self._end()
+        self._close_and_fail_calls()

@@ -15,26 +15,26 @@ POLL_SECONDS = 0.1
 CHUNK_BYTES = 256 * 1024
 
 
-class _Lines:
+class _LineFormatter:
     """Filters and formats stored lines by the options, and applies the byte limit."""
 
     def __init__(self, options: LogOptions) -> None:
         self._options = options
-        self._left = options.limit_bytes
-        self._rest = b""
+        self._bytes_remaining = options.limit_bytes
+        self._partial_line = b""
         self._continues: set[bytes] = set()
 
     @property
-    def spent(self) -> bool:
-        return self._left is not None and self._left <= 0
+    def is_limit_reached(self) -> bool:
+        return self._bytes_remaining is not None and self._bytes_remaining <= 0
 
     def feed(self, data: bytes) -> list[bytes]:
         """Add data. Returns the lines that are now complete."""
-        stored = (self._rest + data).split(b"\n")
-        self._rest = stored.pop()
-        return [shown for line in stored if (shown := self._show(line)) is not None]
+        stored = (self._partial_line + data).split(b"\n")
+        self._partial_line = stored.pop()
+        return [formatted for line in stored if (formatted := self._format_line(line)) is not None]
 
-    def _show(self, line: bytes) -> bytes | None:
+    def _format_line(self, line: bytes) -> bytes | None:
         parts = line.split(b" ", 3)
         if len(parts) < 4:
             return None
@@ -52,31 +52,31 @@ class _Lines:
             text += b"\n"
         return time + b" " + text if options.timestamps and first else text
 
-    def cut(self, text: bytes) -> bytes:
-        if self._left is None:
+    def apply_byte_limit(self, text: bytes) -> bytes:
+        if self._bytes_remaining is None:
             return text
-        text = text[: max(self._left, 0)]
-        self._left -= len(text)
+        text = text[: max(self._bytes_remaining, 0)]
+        self._bytes_remaining -= len(text)
         return text
 
 
-class _Tail:
-    """Keeps the last lines. A long line comes in several pieces, of which only the last has a newline."""
+class _TailBuffer:
+    """Keeps the last lines. A long line comes in several chunks, of which only the last has a newline."""
 
     def __init__(self, size: int | None) -> None:
         self.lines: deque[bytes] = deque(maxlen=size)
         self._continues = False
 
-    def extend(self, pieces: list[bytes]) -> None:
-        for piece in pieces:
+    def extend(self, chunks: list[bytes]) -> None:
+        for chunk in chunks:
             if self._continues and self.lines:
-                self.lines[-1] += piece
+                self.lines[-1] += chunk
             else:
-                self.lines.append(piece)
-            self._continues = not piece.endswith(b"\n")
+                self.lines.append(chunk)
+            self._continues = not chunk.endswith(b"\n")
 
 
-def _read(path: Path, offset: int) -> tuple[bytes, int]:
+def _read_chunk(path: Path, offset: int) -> tuple[bytes, int]:
     """Read from ``offset``, or from the start if the file has been rotated. Returns the data and the new offset."""
     try:
         with path.open("rb") as file:
@@ -89,7 +89,7 @@ def _read(path: Path, offset: int) -> tuple[bytes, int]:
         return b"", 0
 
 
-def _older(path: Path) -> bytes:
+def _read_rotated_log(path: Path) -> bytes:
     try:
         return path.with_name(path.name + ".1").read_bytes()
     except FileNotFoundError:
@@ -97,24 +97,24 @@ def _older(path: Path) -> bytes:
 
 
 async def read_log(path: Path, options: LogOptions, running: Callable[[], bool]) -> AsyncIterator[bytes]:
-    """Yield pieces of whole lines. With ``follow`` it ends when ``running`` is false and everything has been read."""
-    lines = _Lines(options)
-    kept = _Tail(options.tail_lines)
-    kept.extend(lines.feed(await asyncio.to_thread(_older, path)))
+    """Yield chunks of whole lines. With ``follow`` it ends when ``running`` is false and everything has been read."""
+    lines = _LineFormatter(options)
+    tail = _TailBuffer(options.tail_lines)
+    tail.extend(lines.feed(await asyncio.to_thread(_read_rotated_log, path)))
     offset = 0
     while True:
-        data, offset = await asyncio.to_thread(_read, path, offset)
-        kept.extend(lines.feed(data))
+        data, offset = await asyncio.to_thread(_read_chunk, path, offset)
+        tail.extend(lines.feed(data))
         if not data:
             break
-    text = lines.cut(b"".join(kept.lines))
+    text = lines.apply_byte_limit(b"".join(tail.lines))
     if text:
         yield text
-    while options.follow and not lines.spent:
+    while options.follow and not lines.is_limit_reached:
         alive = running()
-        data, offset = await asyncio.to_thread(_read, path, offset)
+        data, offset = await asyncio.to_thread(_read_chunk, path, offset)
         if data:
-            text = lines.cut(b"".join(lines.feed(data)))
+            text = lines.apply_byte_limit(b"".join(lines.feed(data)))
             if text:
                 yield text
         elif not alive:

@@ -10,14 +10,14 @@ import ipaddress
 from pathlib import Path
 from typing import Protocol
 
-from orchestrator.kubelet.runtime.process.addresses import Addresses
+from orchestrator.kubelet.runtime.process.addresses import AddressAllocator
 from orchestrator.kubelet.runtime.runtime import SandboxConfig
 
 
 class PodNetwork(Protocol):
-    """All nodes of the process share one."""
+    """The network of the process runtime's pods. All nodes of the process share one."""
 
-    addresses: Addresses
+    addresses: AddressAllocator
     shared: bool
     """Whether pods share the ports of the machine."""
 
@@ -25,7 +25,7 @@ class PodNetwork(Protocol):
         """The IPv6 address of the pod with the IPv4 address ``ip``; "" in single-stack clusters."""
         ...
 
-    def command(self, config: SandboxConfig, folder: Path, command: list[str]) -> list[str]:
+    def wrap_command(self, config: SandboxConfig, folder: Path, command: list[str]) -> list[str]:
         """Wrap ``command`` so that it runs in the network of a new pod. ``folder`` holds the pod's files."""
         ...
 
@@ -44,12 +44,12 @@ class LoopbackNetwork:
     shared = True
 
     def __init__(self, start: int = 0, network: ipaddress.IPv4Network | None = None) -> None:
-        self.addresses = Addresses(network, start) if network else Addresses(start=start)
+        self.addresses = AddressAllocator(network, start) if network else AddressAllocator(start=start)
 
     def ipv6_of(self, ip: str) -> str:
         return ""
 
-    def command(self, config: SandboxConfig, folder: Path, command: list[str]) -> list[str]:
+    def wrap_command(self, config: SandboxConfig, folder: Path, command: list[str]) -> list[str]:
         return command
 
     async def attach(self, sandbox_id: str, ip: str, pid: int) -> None:

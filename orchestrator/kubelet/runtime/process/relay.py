@@ -23,19 +23,19 @@ Address = tuple[str, int]
 class TcpRelay:
     """Listens from ``open`` to ``close``, which also ends the open connections.
 
-    Each connection to ``front`` is forwarded to the first address in ``backs`` that accepts it, because the program may
-    listen on only one IP family.
+    Each connection to ``frontend`` is forwarded to the first address in ``backs`` that accepts it, because the program
+    may listen on only one IP family.
     """
 
-    def __init__(self, front: Address, *backs: Address) -> None:
-        self._front = front
-        self._backs = backs
+    def __init__(self, frontend: Address, *backends: Address) -> None:
+        self._frontend = frontend
+        self._backends = backends
         self._server: asyncio.Server | None = None
         self._connections: set[asyncio.Task[None]] = set()
 
     async def open(self) -> None:
-        """Raises ``OSError`` if the port is in use."""
-        self._server = await asyncio.start_server(self._accept, *self._front, limit=COPY_BYTES)
+        """Start listening. Raises ``OSError`` if the port is in use."""
+        self._server = await asyncio.start_server(self._on_connection, *self._frontend, limit=COPY_BYTES)
 
     def close(self) -> None:
         if self._server is not None:
@@ -43,37 +43,37 @@ class TcpRelay:
         for connection in self._connections:
             connection.cancel()
 
-    def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    def _on_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         if len(self._connections) >= MAX_CONNECTIONS:
             writer.transport.abort()
             return
-        task = asyncio.get_running_loop().create_task(self._serve(reader, writer), name="host port")
+        task = asyncio.get_running_loop().create_task(self._relay_connection(reader, writer), name="host port")
         self._connections.add(task)
         task.add_done_callback(self._connections.discard)
 
-    async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _relay_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
             async with asyncio.timeout(CONNECT_SECONDS):
-                back_reader, back_writer = await self._connect()
+                backend_reader, backend_writer = await self._connect_to_backend()
         except OSError:  # TimeoutError is one.
             writer.transport.abort()
             return
         try:
-            await asyncio.gather(_copy(reader, back_writer), _copy(back_reader, writer))
+            await asyncio.gather(_copy_stream(reader, backend_writer), _copy_stream(backend_reader, writer))
         except OSError:
             writer.transport.abort()
         finally:
-            back_writer.close()
+            backend_writer.close()
             writer.close()
 
-    async def _connect(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        for back in self._backs[:-1]:
+    async def _connect_to_backend(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+        for backend in self._backends[:-1]:
             with contextlib.suppress(ConnectionRefusedError):
-                return await asyncio.open_connection(*back, limit=COPY_BYTES)
-        return await asyncio.open_connection(*self._backs[-1], limit=COPY_BYTES)
+                return await asyncio.open_connection(*backend, limit=COPY_BYTES)
+        return await asyncio.open_connection(*self._backends[-1], limit=COPY_BYTES)
 
 
-async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def _copy_stream(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     while data := await reader.read(COPY_BYTES):
         writer.write(data)
         await writer.drain()
@@ -82,22 +82,22 @@ async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> N
 
 
 class UdpRelay(asyncio.DatagramProtocol):
-    """Forwards datagrams from ``front`` to a pod, through one socket for each client so that replies can be routed
+    """Forwards datagrams from ``frontend`` to a pod, through one socket for each client so that replies can be routed
     back.
 
     UDP does not tell whether a program receives the datagrams, so only the first address in ``backs`` is used.
     """
 
-    def __init__(self, front: Address, *backs: Address) -> None:
-        self._front = front
-        self._back = backs[0]
+    def __init__(self, frontend: Address, *backends: Address) -> None:
+        self._frontend = frontend
+        self._backend = backends[0]
         self._transport: asyncio.DatagramTransport | None = None
-        self._clients: OrderedDict[Any, _Client] = OrderedDict()
+        self._clients: OrderedDict[Any, _UdpClientSocket] = OrderedDict()
         self._opening: set[asyncio.Task[None]] = set()
 
     async def open(self) -> None:
-        """Raises ``OSError`` if the port is in use."""
-        listener = _bound(self._front)
+        """Start listening. Raises ``OSError`` if the port is in use."""
+        listener = _bind_udp_socket(self._frontend)
         await asyncio.get_running_loop().create_datagram_endpoint(lambda: self, sock=listener)
 
     def close(self) -> None:
@@ -115,8 +115,8 @@ class UdpRelay(asyncio.DatagramProtocol):
         if client is None:
             if len(self._clients) >= MAX_CLIENTS:
                 self._clients.popitem(last=False)[1].close()
-            client = self._clients[addr] = _Client(self, addr)
-            task = asyncio.get_running_loop().create_task(client.open(self._back), name="host port")
+            client = self._clients[addr] = _UdpClientSocket(self, addr)
+            task = asyncio.get_running_loop().create_task(client.open(self._backend), name="host port")
             self._opening.add(task)
             task.add_done_callback(self._opening.discard)
         self._clients.move_to_end(addr)
@@ -127,21 +127,22 @@ class UdpRelay(asyncio.DatagramProtocol):
             self._transport.sendto(data, addr)
 
 
-def _bound(front: Address) -> socket.socket:
-    """A UDP socket bound to ``front``. As for TCP, ``::`` covers only IPv6, because IPv4 may have its own host port."""
-    made = socket.socket(socket.AF_INET6 if ":" in front[0] else socket.AF_INET, socket.SOCK_DGRAM)
+def _bind_udp_socket(frontend: Address) -> socket.socket:
+    """A UDP socket bound to ``frontend``. As for TCP, ``::`` covers only IPv6, because IPv4 may have its own host
+    port."""
+    sock = socket.socket(socket.AF_INET6 if ":" in frontend[0] else socket.AF_INET, socket.SOCK_DGRAM)
     try:
-        made.setblocking(False)
-        if made.family == socket.AF_INET6:
-            made.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
-        made.bind(front)
+        sock.setblocking(False)
+        if sock.family == socket.AF_INET6:
+            sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
+        sock.bind(frontend)
     except OSError:
-        made.close()
+        sock.close()
         raise
-    return made
+    return sock
 
 
-class _Client(asyncio.DatagramProtocol):
+class _UdpClientSocket(asyncio.DatagramProtocol):
     def __init__(self, relay: UdpRelay, addr: Any) -> None:
         self._relay = relay
         self._addr = addr
@@ -149,8 +150,8 @@ class _Client(asyncio.DatagramProtocol):
         self._transport: asyncio.DatagramTransport | None = None
         self._closed = False
 
-    async def open(self, back: Address) -> None:
-        await asyncio.get_running_loop().create_datagram_endpoint(lambda: self, remote_addr=back)
+    async def open(self, backend: Address) -> None:
+        await asyncio.get_running_loop().create_datagram_endpoint(lambda: self, remote_addr=backend)
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.DatagramTransport, transport)

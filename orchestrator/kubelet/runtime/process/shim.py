@@ -21,7 +21,7 @@ import sys
 import time
 from resource import RLIM_INFINITY, RLIMIT_CORE, setrlimit
 
-from orchestrator.kubelet.runtime.process.shim_process import CHUNK, MARSHAL_VERSION, Process
+from orchestrator.kubelet.runtime.process.shim_process import CHUNK, MARSHAL_VERSION, ShimProcess
 from orchestrator.kubelet.runtime.process.shim_tree import adopt_orphans, children_of, environment_of, kill_tree
 
 TYPE_CHECKING = False
@@ -38,7 +38,7 @@ GRACE_SECONDS = 0.2
 """How long a stopping shim waits for its killed processes."""
 
 
-class Connection:
+class ShimConnection:
     """One client connection: that of the daemon, or of one exec or attach session."""
 
     def __init__(self, shim: Shim, sock: _socket.socket) -> None:
@@ -46,12 +46,12 @@ class Connection:
         self.sock: _socket.socket | None = sock
         self.incoming = b""
         self.outgoing = b""
-        self.process: Process | None = None
+        self.process: ShimProcess | None = None
         self.watching = False
         self.writes = False
         """Whether the client has written to the input of its process."""
         sock.setblocking(False)
-        shim.on(sock.fileno(), select.EPOLLIN, self.ready)
+        shim.watch_fd(sock.fileno(), select.EPOLLIN, self.on_socket_ready)
 
     def send(self, frame: tuple[Any, ...]) -> None:
         data = marshal.dumps(frame, MARSHAL_VERSION)
@@ -65,16 +65,16 @@ class Connection:
             while self.outgoing:
                 self.outgoing = self.outgoing[self.sock.send(self.outgoing) :]
         except BlockingIOError:
-            self.shim.on(self.sock.fileno(), select.EPOLLIN | select.EPOLLOUT, self.ready)
+            self.shim.watch_fd(self.sock.fileno(), select.EPOLLIN | select.EPOLLOUT, self.on_socket_ready)
             if len(self.outgoing) > MAX_PENDING and self.process is None:
                 self.close()
             return
         except OSError:
             self.close()
             return
-        self.shim.on(self.sock.fileno(), select.EPOLLIN, self.ready)
+        self.shim.watch_fd(self.sock.fileno(), select.EPOLLIN, self.on_socket_ready)
 
-    def ready(self, fd: int, events: int) -> None:
+    def on_socket_ready(self, fd: int, events: int) -> None:
         if events & select.EPOLLOUT:
             self.flush()
         if not events & (select.EPOLLIN | select.EPOLLHUP) or self.sock is None:
@@ -97,36 +97,36 @@ class Connection:
             if len(self.incoming) < 4 + size:
                 return
             frame, self.incoming = marshal.loads(self.incoming[4 : 4 + size]), self.incoming[4 + size :]
-            self.shim.handle(self, frame)
+            self.shim.dispatch_frame(self, frame)
 
     def close(self) -> None:
         if self.sock is None:
             return
-        self.shim.off(self.sock.fileno())
+        self.shim.unwatch_fd(self.sock.fileno())
         self.sock.close()
         self.sock = None
-        self.shim.gone(self)
+        self.shim.on_connection_closed(self)
 
 
 class Shim:
     def __init__(self, folder: str, listener: _socket.socket, lock: int) -> None:
         self.folder, self.listener, self.lock = folder, listener, lock
         adopt_orphans()
-        self.processes: dict[str, Process] = {}
-        self.connections: list[Connection] = []
+        self.processes: dict[str, ShimProcess] = {}
+        self.connections: list[ShimConnection] = []
         self.handlers: dict[int, Handler] = {}
         self.epoll = select.epoll()
         self.execs = 0
         self.ending = False
 
-    def on(self, fd: int, events: int, handler: Handler) -> None:
+    def watch_fd(self, fd: int, events: int, handler: Handler) -> None:
         if fd in self.handlers:
             self.epoll.modify(fd, events)
         else:
             self.epoll.register(fd, events)
         self.handlers[fd] = handler
 
-    def off(self, fd: int) -> None:
+    def unwatch_fd(self, fd: int) -> None:
         if self.handlers.pop(fd, None) is not None:
             self.epoll.unregister(fd)
 
@@ -137,10 +137,10 @@ class Shim:
         _signal.signal(_signal.SIGCHLD, lambda number, frame: None)
         for number in (_signal.SIGPIPE, _signal.SIGHUP, _signal.SIGINT):
             _signal.signal(number, _signal.SIG_IGN)
-        _signal.signal(_signal.SIGTERM, lambda number, frame: self.end())
+        _signal.signal(_signal.SIGTERM, lambda number, frame: self.shut_down())
         _signal.set_wakeup_fd(waker, warn_on_full_buffer=False)
-        self.on(wake, select.EPOLLIN, self.reap)
-        self.on(self.listener.fileno(), select.EPOLLIN, self.accept)
+        self.watch_fd(wake, select.EPOLLIN, self.reap_children)
+        self.watch_fd(self.listener.fileno(), select.EPOLLIN, self.accept)
         while not self.ending:
             for fd, events in self.epoll.poll():
                 handler = self.handlers.get(fd)
@@ -149,9 +149,9 @@ class Shim:
 
     def accept(self, fd: int, events: int) -> None:
         descriptor, _ = self.listener._accept()  # type: ignore[attr-defined]
-        self.connections.append(Connection(self, _socket.socket(fileno=descriptor)))
+        self.connections.append(ShimConnection(self, _socket.socket(fileno=descriptor)))
 
-    def reap(self, fd: int, events: int) -> None:
+    def reap_children(self, fd: int, events: int) -> None:
         os.read(fd, CHUNK)
         while True:
             try:
@@ -162,10 +162,10 @@ class Shim:
                 return
             for process in list(self.processes.values()):
                 if process.pid == pid and not process.finished:
-                    process.ended(status)
-                    self.end_orphans(process)
+                    process.on_exit(status)
+                    self.kill_orphans(process)
 
-    def end_orphans(self, ended: Process) -> None:
+    def kill_orphans(self, ended: ShimProcess) -> None:
         """Kill what an ended container left behind in sessions of its own, such as daemons.
 
         Such processes have become children of the shim. ``PODIUM_ROOT`` in their environment identifies their
@@ -173,14 +173,14 @@ class Shim:
         """
         if ended.connection is not None:
             return
-        alone = all(one.finished or one.connection is not None for one in self.processes.values())
-        mark = b"PODIUM_ROOT=" + os.fsencode(ended.spec["env"].get("PODIUM_ROOT", ""))
-        mains = {one.pid for one in self.processes.values() if not one.finished}
+        alone = all(process.finished or process.connection is not None for process in self.processes.values())
+        root_variable = b"PODIUM_ROOT=" + os.fsencode(ended.spec["env"].get("PODIUM_ROOT", ""))
+        mains = {process.pid for process in self.processes.values() if not process.finished}
         for pid in children_of(os.getpid()) - mains:
-            if alone or mark in environment_of(pid):
+            if alone or root_variable in environment_of(pid):
                 kill_tree(pid)
 
-    def handle(self, connection: Connection, frame: tuple[Any, ...]) -> None:
+    def dispatch_frame(self, connection: ShimConnection, frame: tuple[Any, ...]) -> None:
         operation = getattr(self, "do_" + frame[0], None)
         if operation is None:
             connection.send(("error", "Unknown", f"no operation {frame[0]!r}"))
@@ -190,43 +190,43 @@ class Shim:
         except Exception as failure:
             connection.send(("error", type(failure).__name__, str(failure)))
 
-    def do_start(self, connection: Connection, spec: dict[str, Any]) -> None:
+    def do_start(self, connection: ShimConnection, spec: dict[str, Any]) -> None:
         if spec["id"] in self.processes:
             connection.send(("error", "ContainerExists", "container {} was started before".format(spec["id"])))
             return
-        process = Process(self, spec)
+        process = ShimProcess(self, spec)
         self.processes[spec["id"]] = process
-        problem = process.start()
-        if problem:
-            process.fail(problem)
+        error = process.start()
+        if error:
+            process.record_start_failure(error)
         connection.send(("ok", [process.state()]))
 
-    def do_signal(self, connection: Connection, container: str, number: int) -> None:
+    def do_signal(self, connection: ShimConnection, container: str, number: int) -> None:
         process = self.processes.get(container)
         if process is not None:
             process.kill(number)
         connection.send(("ok", []))
 
-    def do_forget(self, connection: Connection, container: str) -> None:
+    def do_forget(self, connection: ShimConnection, container: str) -> None:
         process = self.processes.pop(container, None)
         if process is not None:
             process.kill(_signal.SIGKILL)
         connection.send(("ok", []))
 
-    def do_watch(self, connection: Connection) -> None:
+    def do_watch(self, connection: ShimConnection) -> None:
         connection.watching = True
         connection.send(("ok", self.states()))
 
-    def do_exec(self, connection: Connection, spec: dict[str, Any]) -> None:
+    def do_exec(self, connection: ShimConnection, spec: dict[str, Any]) -> None:
         self.execs += 1
-        process = Process(self, {**spec, "id": f"exec {self.execs}"}, connection)
+        process = ShimProcess(self, {**spec, "id": f"exec {self.execs}"}, connection)
         connection.process = process
         self.processes[process.id] = process
-        problem = process.start()
-        if problem:
-            connection.send(("failed", problem))
+        error = process.start()
+        if error:
+            connection.send(("failed", error))
 
-    def do_attach(self, connection: Connection, container: str) -> None:
+    def do_attach(self, connection: ShimConnection, container: str) -> None:
         process = self.processes.get(container)
         if process is None or process.finished:
             connection.send(("failed", f"container {container} does not run"))
@@ -234,28 +234,28 @@ class Shim:
         connection.process = process
         process.watchers.append(connection)
 
-    def do_in(self, connection: Connection, data: bytes) -> None:
+    def do_in(self, connection: ShimConnection, data: bytes) -> None:
         connection.writes = True
         if connection.process is not None:
-            connection.process.feed(data)
+            connection.process.write_input(data)
 
-    def do_eof(self, connection: Connection) -> None:
-        if connection.process is not None and connection.process.once:
+    def do_eof(self, connection: ShimConnection) -> None:
+        if connection.process is not None and connection.process.stdin_once:
             connection.process.close_input()
 
-    def do_size(self, connection: Connection, columns: int, rows: int) -> None:
+    def do_size(self, connection: ShimConnection, columns: int, rows: int) -> None:
         if connection.process is not None:
             connection.process.resize(columns, rows)
 
-    def do_end(self, connection: Connection) -> None:
-        self.end()
+    def do_end(self, connection: ShimConnection) -> None:
+        self.shut_down()
 
-    def end(self) -> None:
+    def shut_down(self) -> None:
         for process in self.processes.values():
             process.kill(_signal.SIGKILL)
         self.ending = True
         deadline = time.monotonic() + GRACE_SECONDS
-        while any(one.pid and not one.finished for one in self.processes.values()):
+        while any(candidate.pid and not candidate.finished for candidate in self.processes.values()):
             try:
                 pid, status = os.waitpid(-1, os.WNOHANG)
             except ChildProcessError:
@@ -266,11 +266,11 @@ class Shim:
                 time.sleep(0.002)
             for process in list(self.processes.values()):
                 if pid and process.pid == pid and not process.finished:
-                    process.ended(status)
+                    process.on_exit(status)
         for pid in children_of(os.getpid()):
             kill_tree(pid)
 
-    def gone(self, connection: Connection) -> None:
+    def on_connection_closed(self, connection: ShimConnection) -> None:
         if connection in self.connections:
             self.connections.remove(connection)
         process = connection.process
@@ -280,13 +280,13 @@ class Shim:
             process.kill(_signal.SIGKILL)
         elif connection in process.watchers:
             process.watchers.remove(connection)
-            if process.once and connection.writes:
+            if process.stdin_once and connection.writes:
                 process.close_input()
 
     def states(self) -> list[dict[str, Any]]:
-        return [one.state() for one in self.processes.values() if one.connection is None]
+        return [process.state() for process in self.processes.values() if process.connection is None]
 
-    def tell(self) -> None:
+    def broadcast_states(self) -> None:
         states = self.states()
         for connection in list(self.connections):
             if connection.watching:

@@ -11,13 +11,13 @@ MAX_LOG_BYTES = 10 * 1024 * 1024
 """Size at which the log is rotated. One older file is kept."""
 
 
-def stamp(now: int) -> str:
+def format_timestamp(now: int) -> str:
     """Format Unix nanoseconds by RFC 3339."""
     seconds, nanos = divmod(now, 1_000_000_000)
     return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(seconds)) + f".{nanos:09d}Z"
 
 
-class Log:
+class LogWriter:
     """Appends output line by line and rotates the file."""
 
     def __init__(self, path: str) -> None:
@@ -30,23 +30,25 @@ class Log:
         data = self.partial[stream] + data
         lines = data.split(b"\n")
         self.partial[stream] = lines.pop()
-        text = b"".join(self.line(stream, b"F", line) for line in lines)
+        text = b"".join(self.format_entries(stream, b"F", line) for line in lines)
         while len(self.partial[stream]) >= MAX_LINE:
-            text += self.line(stream, b"P", self.partial[stream][:MAX_LINE])
+            text += self.format_entries(stream, b"P", self.partial[stream][:MAX_LINE])
             self.partial[stream] = self.partial[stream][MAX_LINE:]
         self.append(text)
 
     def close_stream(self, stream: int) -> None:
         if self.partial[stream]:
-            self.append(self.line(stream, b"P", self.partial[stream]))
+            self.append(self.format_entries(stream, b"P", self.partial[stream]))
             self.partial[stream] = b""
 
-    def line(self, stream: int, tag: bytes, text: bytes) -> bytes:
+    def format_entries(self, stream: int, tag: bytes, text: bytes) -> bytes:
         name = b"stdout" if stream == 1 else b"stderr"
-        now = stamp(time.time_ns()).encode()
-        pieces = [text[at : at + MAX_LINE] for at in range(0, len(text), MAX_LINE)] or [b""]
-        tags = [b"P"] * (len(pieces) - 1) + [tag]
-        return b"".join(b"%s %s %s %s\n" % (now, name, one, piece) for one, piece in zip(tags, pieces, strict=False))
+        now = format_timestamp(time.time_ns()).encode()
+        chunks = [text[offset : offset + MAX_LINE] for offset in range(0, len(text), MAX_LINE)] or [b""]
+        tags = [b"P"] * (len(chunks) - 1) + [tag]
+        return b"".join(
+            b"%s %s %s %s\n" % (now, name, chunk_tag, chunk) for chunk_tag, chunk in zip(tags, chunks, strict=False)
+        )
 
     def append(self, text: bytes) -> None:
         if not text:

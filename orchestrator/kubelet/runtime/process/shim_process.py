@@ -13,8 +13,8 @@ import time
 from pwd import getpwuid
 from resource import RLIM_INFINITY, RLIMIT_CORE, RLIMIT_DATA, setrlimit
 
-from orchestrator.kubelet.runtime.process.shim_log import MAX_LINE, Log
-from orchestrator.kubelet.runtime.process.shim_tree import confine
+from orchestrator.kubelet.runtime.process.shim_log import MAX_LINE, LogWriter
+from orchestrator.kubelet.runtime.process.shim_tree import drop_privileges
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -29,19 +29,19 @@ if TYPE_CHECKING:
     class Shim(Protocol):
         """The event loop that a process belongs to."""
 
-        processes: dict[str, Process]
+        processes: dict[str, ShimProcess]
 
-        def on(self, fd: int, events: int, handler: Callable[[int, int], None]) -> None: ...
+        def watch_fd(self, fd: int, events: int, handler: Callable[[int, int], None]) -> None: ...
 
-        def off(self, fd: int) -> None: ...
+        def unwatch_fd(self, fd: int) -> None: ...
 
-        def tell(self) -> None: ...
+        def broadcast_states(self) -> None: ...
 
 
 CHUNK = 65536
 MARSHAL_VERSION = 2
 START_FAILED = 128
-MOUNT_ALL = """
+MOUNT_SCRIPT = """
 if [ ! -e /run/podium/own ]; then
     mkdir -p /run/podium
     mount -t tmpfs -o mode=755 podium /run/podium
@@ -71,9 +71,9 @@ def start_ticks(pid: int) -> int:
         return 0
 
 
-def session_of(pid: int) -> list[int]:
+def session_pids(pid: int) -> list[int]:
     """All processes of the session that ``pid`` leads."""
-    found = []
+    pids = []
     for name in os.listdir("/proc"):
         if name.isdigit():
             try:
@@ -82,11 +82,11 @@ def session_of(pid: int) -> list[int]:
             except OSError:
                 continue
             if int(fields[3]) == pid:
-                found.append(int(name))
-    return found
+                pids.append(int(name))
+    return pids
 
 
-def last_lines(log: Log) -> bytes:
+def last_lines(log: LogWriter) -> bytes:
     """The end of a log without timestamps, for FallbackToLogsOnError: at most 80 lines and 2 KB."""
     with open(log.path, "rb") as file:
         file.seek(max(0, log.size - 8 * MAX_LINE))
@@ -95,7 +95,7 @@ def last_lines(log: Log) -> bytes:
     return b"".join(text.splitlines(keepends=True)[-80:])[-2048:]
 
 
-class Process:
+class ShimProcess:
     """The main process of a container, or that of an exec, which has the ``connection`` of its session."""
 
     def __init__(self, shim: Shim, spec: dict[str, Any], connection: Connection | None = None) -> None:
@@ -105,44 +105,44 @@ class Process:
         self.pid = self.ticks = self.finished = self.code = self.signal = 0
         self.reason = self.message = ""
         self.started = time.time_ns()
-        self.log = Log(spec["log"]) if connection is None else None
-        self.ends: dict[int, int] = {}
+        self.log = LogWriter(spec["log"]) if connection is None else None
+        self.output_fds: dict[int, int] = {}
         self.input: int | None = None
         self.backlog = b""
         self.close_input_after = False
-        self.once = bool(spec.get("stdin_once")) or connection is not None
+        self.stdin_once = bool(spec.get("stdin_once")) or connection is not None
         """Whether stdin is closed when the client that writes to it disconnects."""
 
     def start(self) -> str:
         tty = bool(self.spec.get("tty"))
         if tty:
             master, slave = os.openpty()
-            child, self.ends, self.input = (slave, slave, slave), {master: 1}, master
-            theirs = [slave]
+            child, self.output_fds, self.input = (slave, slave, slave), {master: 1}, master
+            child_fds = [slave]
         else:
             in_read, in_write = os.pipe() if self.spec.get("stdin") else (os.open("/dev/null", os.O_RDONLY), None)
             out_read, out_write = os.pipe()
             err_read, err_write = os.pipe()
-            child, self.ends, self.input = (in_read, out_write, err_write), {out_read: 1, err_read: 2}, in_write
-            theirs = [in_read, out_write, err_write]
+            child, self.output_fds, self.input = (in_read, out_write, err_write), {out_read: 1, err_read: 2}, in_write
+            child_fds = [in_read, out_write, err_write]
         fail_read, fail_write = os.pipe()
         self.pid = os.fork()
         if self.pid == 0:
-            self.become(child, fail_write, tty)
-        for fd in [*theirs, fail_write]:
+            self.exec_in_child(child, fail_write, tty)
+        for fd in [*child_fds, fail_write]:
             os.close(fd)
-        problem = os.read(fail_read, CHUNK)
+        error = os.read(fail_read, CHUNK)
         os.close(fail_read)
         self.ticks = start_ticks(self.pid)
-        for fd in self.ends:
+        for fd in self.output_fds:
             os.set_blocking(fd, False)
-            self.shim.on(fd, select.EPOLLIN, self.readable)
+            self.shim.watch_fd(fd, select.EPOLLIN, self.on_output_readable)
         if self.input is not None and not tty:
             os.set_blocking(self.input, False)
-        self.save()
-        return problem.decode(errors="replace")
+        self.save_state()
+        return error.decode(errors="replace")
 
-    def become(self, child: tuple[int, int, int], fail: int, tty: bool) -> None:
+    def exec_in_child(self, child: tuple[int, int, int], error_fd: int, tty: bool) -> None:
         """Turn the forked child into the program. Never returns."""
         try:
             os.setsid()
@@ -158,28 +158,28 @@ class Process:
                 # Only the soft limit is set, so that a resize can raise it.
                 setrlimit(RLIMIT_DATA, (self.spec["memory"], RLIM_INFINITY))
             os.umask(0o022)
-            self.mount()
-            confine(self.spec.get("dropped") or (), bool(self.spec.get("no_new_privileges")))
+            self.mount_volumes()
+            drop_privileges(self.spec.get("dropped") or (), bool(self.spec.get("no_new_privileges")))
             self.change_user()
             os.chdir(self.spec["cwd"])
             os.execvpe(self.spec["argv"][0], self.spec["argv"], self.spec["env"])
         except FileNotFoundError as failure:
             program = self.spec["argv"][0]
             if failure.filename == self.spec["cwd"]:
-                problem = f"no such working directory: {failure.filename}"
+                error = f"no such working directory: {failure.filename}"
             elif "/" in program:
-                problem = "no such file or directory"
+                error = "no such file or directory"
             else:
-                problem = "executable file not found in $PATH"
-            os.write(fail, f'exec: "{program}": {problem}'.encode())
+                error = "executable file not found in $PATH"
+            os.write(error_fd, f'exec: "{program}": {error}'.encode())
         except BaseException as failure:
-            os.write(fail, ('exec: "{}": {}'.format(self.spec["argv"][0], failure)).encode())
+            os.write(error_fd, ('exec: "{}": {}'.format(self.spec["argv"][0], failure)).encode())
         finally:
             os._exit(START_FAILED)
 
-    def mount(self) -> None:
-        words = self.spec.get("mounts")
-        if words and os.spawnvp(os.P_WAIT, "sh", ["sh", "-ec", MOUNT_ALL, "sh", *words]):
+    def mount_volumes(self) -> None:
+        arguments = self.spec.get("mounts")
+        if arguments and os.spawnvp(os.P_WAIT, "sh", ["sh", "-ec", MOUNT_SCRIPT, "sh", *arguments]):
             raise OSError("its volumes cannot be mounted")
 
     def change_user(self) -> None:
@@ -201,17 +201,17 @@ class Process:
         if user is not None:
             os.setuid(user)
 
-    def readable(self, fd: int, events: int) -> None:
+    def on_output_readable(self, fd: int, events: int) -> None:
         try:
             data = os.read(fd, CHUNK)
         except BlockingIOError:
             return
         except OSError:
             data = b""  # A terminal returns EIO after its other end was closed.
-        stream = self.ends[fd]
+        stream = self.output_fds[fd]
         if not data:
-            self.close_end(fd)
-            self.finish()
+            self.close_output(fd)
+            self.report_exit()
             return
         if self.log is not None:
             self.log.write(stream, data)
@@ -220,55 +220,55 @@ class Process:
         for watcher in self.watchers:
             watcher.send(("out", stream, data))
 
-    def close_end(self, fd: int) -> None:
-        stream = self.ends.pop(fd)
-        self.shim.off(fd)
+    def close_output(self, fd: int) -> None:
+        stream = self.output_fds.pop(fd)
+        self.shim.unwatch_fd(fd)
         if self.input == fd:
             self.input = None
         os.close(fd)
         if self.log is not None:
             self.log.close_stream(stream)
 
-    def feed(self, data: bytes) -> None:
+    def write_input(self, data: bytes) -> None:
         """Write to the program's standard input."""
         if self.input is None:
             return
         self.backlog += data
-        self.drain(self.input, 0)
+        self.flush_input(self.input, 0)
 
-    def drain(self, fd: int, events: int) -> None:
-        if events & select.EPOLLIN and fd in self.ends:
-            self.readable(fd, events)
+    def flush_input(self, fd: int, events: int) -> None:
+        if events & select.EPOLLIN and fd in self.output_fds:
+            self.on_output_readable(fd, events)
         if self.input is None:
             return
         try:
             while self.backlog:
                 self.backlog = self.backlog[os.write(self.input, self.backlog[:CHUNK]) :]
         except BlockingIOError:
-            wanted = select.EPOLLOUT | (select.EPOLLIN if self.input in self.ends else 0)
-            self.shim.on(self.input, wanted, self.drain)
+            wanted = select.EPOLLOUT | (select.EPOLLIN if self.input in self.output_fds else 0)
+            self.shim.watch_fd(self.input, wanted, self.flush_input)
             return
         except OSError:
             self.backlog = b""
-        if self.input in self.ends:
-            self.shim.on(self.input, select.EPOLLIN, self.readable)
+        if self.input in self.output_fds:
+            self.shim.watch_fd(self.input, select.EPOLLIN, self.on_output_readable)
         else:
-            self.shim.off(self.input)
-        if self.close_input_after and self.input is not None and self.input not in self.ends:
+            self.shim.unwatch_fd(self.input)
+        if self.close_input_after and self.input is not None and self.input not in self.output_fds:
             os.close(self.input)
             self.input = None
 
     def close_input(self) -> None:
         if self.input is None:
             return
-        if self.input in self.ends:
-            self.feed(b"\x04")
+        if self.input in self.output_fds:
+            self.write_input(b"\x04")
             return
         self.close_input_after = True
-        self.drain(self.input, 0)
+        self.flush_input(self.input, 0)
 
     def resize(self, columns: int, rows: int) -> None:
-        for fd in self.ends:
+        for fd in self.output_fds:
             try:
                 size = rows.to_bytes(2, sys.byteorder) + columns.to_bytes(2, sys.byteorder) + b"\0\0\0\0"
                 fcntl.ioctl(fd, termios.TIOCSWINSZ, size)
@@ -283,33 +283,33 @@ class Process:
             except ProcessLookupError:
                 pass
 
-    def ended(self, status: int) -> None:
+    def on_exit(self, status: int) -> None:
         """Handle the exit of the program: kill the rest of its session, read the remaining output, save the state."""
         self.signal = os.WTERMSIG(status) if os.WIFSIGNALED(status) else 0
         self.code = 128 + self.signal if self.signal else os.WEXITSTATUS(status)
         self.finished = time.time_ns()
-        for pid in session_of(self.pid):
+        for pid in session_pids(self.pid):
             try:
                 os.kill(pid, _signal.SIGKILL)
             except OSError:
                 pass
-        for fd in list(self.ends):
-            while fd in self.ends:
+        for fd in list(self.output_fds):
+            while fd in self.output_fds:
                 try:
                     ready = bool(select.select([fd], [], [], 0)[0])
                 except (OSError, ValueError):
                     ready = False
                 if not ready:
-                    self.close_end(fd)
+                    self.close_output(fd)
                     break
-                self.readable(fd, 0)
+                self.on_output_readable(fd, 0)
         if self.input is not None:
-            self.shim.off(self.input)
+            self.shim.unwatch_fd(self.input)
             os.close(self.input)
             self.input = None
         self.message = self.termination_message()
-        self.save()
-        self.finish()
+        self.save_state()
+        self.report_exit()
 
     def termination_message(self) -> str:
         path = self.spec.get("message_path")
@@ -324,9 +324,9 @@ class Process:
             text = last_lines(self.log)
         return text.decode(errors="replace")
 
-    def finish(self) -> None:
+    def report_exit(self) -> None:
         """Report the exit, once all output has been passed on."""
-        if not self.finished or self.ends:
+        if not self.finished or self.output_fds:
             return
         if self.connection is not None:
             self.connection.send(("exit", self.code))
@@ -335,13 +335,13 @@ class Process:
         for watcher in self.watchers:
             watcher.send(("exit", self.code))
         self.watchers = []
-        self.shim.tell()
+        self.shim.broadcast_states()
 
-    def fail(self, message: str) -> None:
+    def record_start_failure(self, message: str) -> None:
         """Record that the program could not be started."""
         self.reason, self.message = "StartError", message
         self.code, self.finished = START_FAILED, time.time_ns()
-        self.save()
+        self.save_state()
 
     def state(self) -> dict[str, Any]:
         return {
@@ -356,7 +356,7 @@ class Process:
             "message": self.message,
         }
 
-    def save(self) -> None:
+    def save_state(self) -> None:
         """Write the state to disk before it is reported, so that a restarted daemon can read it."""
         if self.connection is not None:
             return

@@ -20,7 +20,7 @@ def adopt_orphans() -> None:
     prctl(PR_SET_CHILD_SUBREAPER, 1)
 
 
-def confine(capabilities: Iterable[int], no_new_privileges: bool) -> None:
+def drop_privileges(capabilities: Iterable[int], no_new_privileges: bool) -> None:
     """Give up capabilities, for this process and all that it starts. A process that is not root has none anyway."""
     for number in capabilities:
         prctl(PR_CAPBSET_DROP, number)
@@ -35,14 +35,14 @@ def prctl(option: int, argument: int) -> int:
 
 def children_of(parent: int) -> set[int]:
     """The direct children of a process."""
-    found: set[int] = set()
+    children: set[int] = set()
     try:
         for thread in os.listdir(f"/proc/{parent}/task"):
             with open(f"/proc/{parent}/task/{thread}/children", "rb") as file:
-                found.update(map(int, file.read().split()))
+                children.update(map(int, file.read().split()))
     except OSError:
         pass  # The process or one of its threads has just ended.
-    return found
+    return children
 
 
 def environment_of(pid: int) -> list[bytes]:

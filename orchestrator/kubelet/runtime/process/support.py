@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import msgspec
 
-from orchestrator.kubelet.support import Support
+from orchestrator.kubelet.support import RuntimeSupport
 
 LINUX = "the node runs Linux"
 SHARED_FILES = "containers are processes that see the files of the machine"
 NO_PROFILES = "security profiles are not applied to processes"
 
-SUPPORT = Support(
+SUPPORT = RuntimeSupport(
     served=(
         *("dnsConfig", "dnsPolicy", "hostAliases", "hostNetwork", "hostname", "hostnameOverride"),
         *("setHostnameAsFQDN", "subdomain"),

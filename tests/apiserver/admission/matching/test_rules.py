@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.schema import schema
-from orchestrator.apiserver.admission.matching.rules import Rule, covered
+from orchestrator.api.schema import load_schema
+from orchestrator.apiserver.admission.matching.rules import AdmissionRule, find_matched_resource
 
 PODS = {"apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"], "operations": ["CREATE"]}
 
@@ -39,16 +39,16 @@ def test_a_rule_covers(changes: dict[str, Any], operation: str, asked: str, expe
     api_version, _, name = asked.partition(" ")
     group, _, version = api_version.rpartition("/")
     plural, _, subresource = name.partition("/")
-    resource = schema().resource(group, version, plural)
+    resource = load_schema().resource(group, version, plural)
     assert resource is not None
-    assert Rule.of(PODS | changes).covers(operation, resource, subresource) is expected
+    assert AdmissionRule.from_object(PODS | changes).covers(operation, resource, subresource) is expected
 
 
 def test_an_equivalent_resource_is_found_where_no_rule_names_the_requested_one() -> None:
-    old, new = schema().resource("", "v1", "events"), schema().resource("events.k8s.io", "v1", "events")
+    old, new = load_schema().resource("", "v1", "events"), load_schema().resource("events.k8s.io", "v1", "events")
     assert old is not None
     assert new is not None
-    rules = [Rule.of(PODS | {"resources": ["events"]})]
-    assert covered(rules, "CREATE", new, [old], "") is old
-    assert covered(rules, "CREATE", new, [], "") is None
-    assert covered(rules, "CREATE", old, [new], "") is old
+    rules = [AdmissionRule.from_object(PODS | {"resources": ["events"]})]
+    assert find_matched_resource(rules, "CREATE", new, [old], "") is old
+    assert find_matched_resource(rules, "CREATE", new, [], "") is None
+    assert find_matched_resource(rules, "CREATE", old, [new], "") is old

@@ -6,7 +6,11 @@ from typing import Any
 
 import pytest
 
-from orchestrator.apiserver.admission.pod_security.evaluation import checks_of, existing_violations, violations
+from orchestrator.apiserver.admission.pod_security.evaluation import (
+    checks_of,
+    find_violations,
+    warn_of_existing_violations,
+)
 from orchestrator.apiserver.admission.pod_security.policy import Level, Standard
 
 BASELINE, RESTRICTED = Standard(Level.BASELINE), Standard(Level.RESTRICTED)
@@ -24,7 +28,7 @@ def container(name: str = "a", **security: Any) -> dict[str, Any]:
 
 def found(standard: Standard, spec: dict[str, Any], **annotations: str) -> list[str]:
     metadata = {"annotations": {key.replace("__", "."): value for key, value in annotations.items()}}
-    return [str(violation) for violation in violations(standard, metadata, {"containers": [container()], **spec})]
+    return [str(violation) for violation in find_violations(standard, metadata, {"containers": [container()], **spec})]
 
 
 BASELINE_CASES: dict[str, tuple[dict[str, Any], str]] = {
@@ -162,16 +166,16 @@ def test_a_version_of_the_future_is_the_newest_known_one() -> None:
 def test_old_releases_looked_at_annotations() -> None:
     metadata = {"annotations": {"seccomp.security.alpha.kubernetes.io/pod": "unconfined"}}
     spec = {"containers": [container()]}
-    assert [str(one) for one in violations(Standard(Level.BASELINE, 18), metadata, spec)] == [
+    assert [str(one) for one in find_violations(Standard(Level.BASELINE, 18), metadata, spec)] == [
         'seccompProfile (forbidden annotation seccomp.security.alpha.kubernetes.io/pod="unconfined")'
     ]
-    assert not violations(BASELINE, metadata, spec)
+    assert not find_violations(BASELINE, metadata, spec)
 
 
 def test_an_annotation_of_app_armor_still_counts() -> None:
     key = "container.apparmor.security.beta.kubernetes.io/a"
     metadata = {"annotations": {key: "unconfined"}}
-    assert [str(one) for one in violations(BASELINE, metadata, {"containers": [container()]})] == [
+    assert [str(one) for one in find_violations(BASELINE, metadata, {"containers": [container()]})] == [
         f'forbidden AppArmor profile (annotation must not set AppArmor profile type to "{key}="unconfined"")'
     ]
 
@@ -179,7 +183,7 @@ def test_an_annotation_of_app_armor_still_counts() -> None:
 def test_existing_pods_with_equal_violations_share_a_line() -> None:
     strong = [{"metadata": {"name": name}, "spec": {"containers": [container(privileged=True)]}} for name in "cab"]
     host = {"metadata": {"name": "z"}, "spec": {"hostPID": True, "containers": []}}
-    assert existing_violations("shop", BASELINE, [*strong, host]) == [
+    assert warn_of_existing_violations("shop", BASELINE, [*strong, host]) == [
         'existing pods in namespace "shop" violate the new PodSecurity enforce level "baseline:latest"',
         "a (and 2 other pods): privileged",
         "z: host namespaces",

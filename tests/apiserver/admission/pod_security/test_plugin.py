@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.apiserver.admission.pod_security.policy import Level, Policy, Settings, Standard
+from orchestrator.apiserver.admission.pod_security.policy import Level, PodSecuritySettings, SecurityPolicy, Standard
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.client.protocol import PatchType, Verb
 from tests.apiserver.harness import ApiServerHarness, body_of, pod, request, start_api_server
@@ -92,8 +92,11 @@ async def test_a_namespace_names_the_pods_that_its_new_label_would_refuse() -> N
 
 
 async def test_exempt_users_classes_and_namespaces_are_not_checked() -> None:
-    settings = Settings(
-        Policy(enforce=Standard(Level.BASELINE)), frozenset(("admin",)), frozenset(), frozenset(("kube-system",))
+    settings = PodSecuritySettings(
+        SecurityPolicy(enforce=Standard(Level.BASELINE)),
+        frozenset(("admin",)),
+        frozenset(),
+        frozenset(("kube-system",)),
     )
     async with start_api_server(ServerConfig(pod_security=settings, authorize=False)) as api:
         strong = pod("strong", containers=PRIVILEGED)

@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import ExtensionOID
 
-from orchestrator.apiserver.certs import Pair, load_key, make_ca, make_serving
+from orchestrator.apiserver.certs import CertKeyPair, load_key, make_ca, make_serving_cert
 from orchestrator.client.protocol import Response
 from tests.apiserver.harness import ApiServerHarness
 
@@ -31,7 +31,7 @@ class Program:
     """``asked`` has the received requests by path, ``answers`` the function that answers them. Without one, all are
     allowed."""
 
-    def __init__(self, port: int, authority: Pair) -> None:
+    def __init__(self, port: int, authority: CertKeyPair) -> None:
         self.port = port
         self.authority = authority
         self.asked: dict[str, list[Object]] = {}
@@ -53,7 +53,7 @@ class Program:
         return {"url": f"https://127.0.0.1:{self.port}/{path}", "caBundle": bundle}
 
 
-def self_issued(authority: Pair, serving: Pair) -> Pair:
+def self_issued(authority: CertKeyPair, serving: CertKeyPair) -> CertKeyPair:
     """``serving`` with the name of its authority and without key identifiers, as Knative's webhooks have it."""
     old = x509.load_pem_x509_certificate(serving.certificate)
     builder = x509.CertificateBuilder(old.issuer, old.issuer, old.public_key(), old.serial_number)
@@ -62,16 +62,20 @@ def self_issued(authority: Pair, serving: Pair) -> Pair:
         if one.oid != ExtensionOID.AUTHORITY_KEY_IDENTIFIER:
             builder = builder.add_extension(one.value, one.critical)
     made = builder.sign(load_key(authority.key), hashes.SHA256())
-    return Pair(made.public_bytes(Encoding.PEM), serving.key)
+    return CertKeyPair(made.public_bytes(Encoding.PEM), serving.key)
 
 
 @asynccontextmanager
 async def program(
-    folder: Path, *hosts: str, change: Callable[[Pair, Pair], Pair] = lambda authority, serving: serving
+    folder: Path,
+    *hosts: str,
+    change: Callable[[CertKeyPair, CertKeyPair], CertKeyPair] = lambda authority, serving: serving,
 ) -> AsyncIterator[Program]:
     """``change`` returns the server's certificate. It gets that of the authority and the default one."""
     authority = make_ca(datetime.datetime.now(datetime.UTC))
-    serving = change(authority, make_serving(authority, datetime.datetime.now(datetime.UTC), hosts or ("127.0.0.1",)))
+    serving = change(
+        authority, make_serving_cert(authority, datetime.datetime.now(datetime.UTC), hosts or ("127.0.0.1",))
+    )
     serving.save(folder, "webhook")
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(folder / "webhook.crt", folder / "webhook.key")

@@ -14,11 +14,11 @@ import pytest
 from msgspec.structs import replace
 
 from actors import System
-from orchestrator.apiserver.certs import Pair, make_ca
+from orchestrator.apiserver.certs import CertKeyPair, make_ca
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.door_messages import Locate
+from orchestrator.apiserver.door_messages import LocatePod
 from orchestrator.apiserver.server import ApiServer
-from orchestrator.apiserver.writes.cache import EqualWrites
+from orchestrator.apiserver.writes.cache import WriteTemplateCache
 from orchestrator.client.protocol import Options, PatchType, Request, Response, Target, Verb
 from orchestrator.store.memory_log import MemoryLog
 from orchestrator.store.store import Store
@@ -301,7 +301,7 @@ async def test_the_name_of_an_authority_is_no_proof(api: ApiServerHarness, tmp_p
     """The first certificate was signed by another authority of the same name, the second is valid for another host."""
     stranger = make_ca(datetime.datetime.now(datetime.UTC))
 
-    def change(authority: Pair, serving: Pair) -> Pair:
+    def change(authority: CertKeyPair, serving: CertKeyPair) -> CertKeyPair:
         return self_issued(authority if hosts == ("localhost",) else stranger, serving)
 
     async with program(tmp_path, *hosts, change=change) as served:
@@ -388,10 +388,10 @@ async def test_attaching_to_a_pod_can_be_denied(served: Program) -> None:
         served.answers["no"] = lambda _: {"allowed": False}
         hook = webhook("no", served.config("no"), rules=[rule("pods/attach", "CONNECT")])
         await configure(api, "Validating", "no", hook)
-        located = await api.api.ask(Locate(ADMIN, "create", "default", "p", "attach"))
+        located = await api.api.ask(LocatePod(ADMIN, "create", "default", "p", "attach"))
         assert located.status["message"].endswith("denied the request without explanation")
         assert served.asked["no"][0]["object"]["kind"] == "PodAttachOptions"
-        assert (await api.api.ask(Locate(ADMIN, "create", "default", "p", "exec"))).status is None
+        assert (await api.api.ask(LocatePod(ADMIN, "create", "default", "p", "exec"))).status is None
         await system.stop_actor(api.api)
 
 
@@ -440,8 +440,10 @@ async def test_equal_pods_are_worked_out_once_unless_a_webhook_sees_them(
     api: ApiServerHarness, served: Program, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     found: list[bool] = []
-    finish = EqualWrites.finish
-    monkeypatch.setattr(EqualWrites, "finish", lambda self, write: found.append(finish(self, write)) or found[-1])
+    finish = WriteTemplateCache.apply_template
+    monkeypatch.setattr(
+        WriteTemplateCache, "apply_template", lambda self, write: found.append(finish(self, write)) or found[-1]
+    )
     selector = {"matchLabels": {"pick": "me"}}
     served.answers["add"] = lambda asked: patch({"op": "add", "path": "/metadata/labels/uid", "value": asked["uid"]})
     hook = webhook("add", served.config("add"), rules=[rule("pods", "CREATE")], objectSelector=selector)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.apiserver.admission.webhooks.configurations import Address
+from orchestrator.apiserver.admission.webhooks.configurations import WebhookAddress
 
 
 @pytest.mark.parametrize(
@@ -12,6 +12,8 @@ from orchestrator.apiserver.admission.webhooks.configurations import Address
 )
 def test_paths_are_cleaned(given: str, called: str) -> None:
     """Go's HTTP servers redirect other paths, as those that envtest writes into configurations."""
-    assert Address.of({"service": {"name": "s", "namespace": "n", "path": given}}).path == called
+    assert WebhookAddress.from_client_config({"service": {"name": "s", "namespace": "n", "path": given}}).path == called
     separator = "" if given.startswith("/") or not given else "/"
-    assert Address.of({"url": f"https://host:1{separator}{given}"}).url == f"https://host:1{called}"
+    assert (
+        WebhookAddress.from_client_config({"url": f"https://host:1{separator}{given}"}).url == f"https://host:1{called}"
+    )

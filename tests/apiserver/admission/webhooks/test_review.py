@@ -7,8 +7,8 @@ from typing import Any
 import orjson
 import pytest
 
-from orchestrator.apiserver.admission.webhooks.refusals import CallFailed, denied
-from orchestrator.apiserver.admission.webhooks.review import answer
+from orchestrator.apiserver.admission.webhooks.refusals import CallFailed, webhook_denied_error
+from orchestrator.apiserver.admission.webhooks.review import parse_review_response
 
 PATCH = "W3sib3AiOiAicmVtb3ZlIiwgInBhdGgiOiAiL2EifV0="  # [{"op": "remove", "path": "/a"}]
 
@@ -39,18 +39,18 @@ def review(version: str = "v1", **response: Any) -> bytes:
 )
 def test_an_invalid_answer_is_a_failed_call(body: bytes, mutating: bool, fault: str) -> None:
     with pytest.raises(CallFailed) as failure:
-        answer(body, "v1", "1", mutating=mutating)
+        parse_review_response(body, "v1", "1", mutating=mutating)
     assert fault in failure.value.reason
 
 
 def test_a_patch_is_decoded() -> None:
-    given = answer(review(patch=PATCH, patchType="JSONPatch"), "v1", "1", mutating=True)
+    given = parse_review_response(review(patch=PATCH, patchType="JSONPatch"), "v1", "1", mutating=True)
     assert (given.allowed, given.patch) == (True, [{"op": "remove", "path": "/a"}])
 
 
 def test_the_first_version_of_the_protocol_asks_for_less() -> None:
     body = orjson.dumps({"response": {"allowed": True, "patch": PATCH}})
-    assert answer(body, "v1beta1", "1", mutating=True).patch
+    assert parse_review_response(body, "v1beta1", "1", mutating=True).patch
 
 
 @pytest.mark.parametrize(
@@ -62,6 +62,6 @@ def test_the_first_version_of_the_protocol_asks_for_less() -> None:
     ],
 )
 def test_a_denial_has_the_webhooks_status(status: dict[str, Any] | None, code: int, message: str) -> None:
-    refusal = denied("a.b.c", status)
+    refusal = webhook_denied_error("a.b.c", status)
     gap = "" if message.startswith(":") else " "
     assert (refusal.code, refusal.message) == (code, f'admission webhook "a.b.c" denied the request{gap}{message}')
