@@ -29,6 +29,7 @@ Two groups of modules import each other, partly for types only. ``tests/actors/t
   actor reaches the system through its context, and the system creates actors.
 """
 
+import sys
 from importlib import import_module
 from typing import TYPE_CHECKING
 
@@ -56,19 +57,21 @@ from actors.errors import (
     Unpackable,
 )
 from actors.exit import Exit
-from actors.groups import GroupChanged, Groups
-from actors.machine import IllegalTransition, StateMachine, StateTimeout
 from actors.mailbox import Mailbox, Policy, drop_newest, drop_oldest, fail, keep_latest, wait
-from actors.many import ask_many
 from actors.message import Ask, Message, Shared, Tell
-from actors.pool import Pool, PoolSize, PoolStatistics, PoolStatus
+from actors.patterns import groups, machine, many, pool, stream, topic
+from actors.patterns.groups import GroupChanged, Groups
+from actors.patterns.machine import IllegalTransition, StateMachine, StateTimeout
+from actors.patterns.many import ask_many
+from actors.patterns.pool import Pool, PoolSize, PoolStatistics, PoolStatus
+from actors.patterns.stream import Stream, StreamStatistics
+from actors.patterns.topic import Subscribe, Subscription, Subscriptions, Topic, Unsubscribe, Unsubscribed
 from actors.ref import Down, Ref
 from actors.remoting.errors import FrameTooLarge, PeerRefused, Unreachable
 from actors.remoting.limits import Limits
 from actors.remoting.security import Secret, Tls
 from actors.router import ConsistentHash, RoundRobin, Router
 from actors.statistics import Node, Statistics, SystemStatistics
-from actors.stream import Stream, StreamStatistics
 from actors.supervision import (
     Backoff,
     ChildSpec,
@@ -88,7 +91,6 @@ from actors.supervision import (
 )
 from actors.system import System
 from actors.timer import ReceiveTimeout, Timer
-from actors.topic import Subscribe, Subscription, Subscriptions, Topic, Unsubscribe, Unsubscribed
 from actors.trace import Trace
 from actors.watchdog import Hold, Holds, HoldStatistics, Watchdog
 
@@ -194,6 +196,11 @@ __all__ = [
     "transient",
     "wait",
 ]
+
+# Earlier releases defined public names in these modules at the top level, such as ``actors.pool.Pool``.
+sys.modules.update(
+    {module.__name__.replace(".patterns.", "."): module for module in (groups, machine, many, pool, stream, topic)}
+)
 
 _LAZY_MODULES = {"Jobs": "jobs", **dict.fromkeys(("Job", "JobRules", "JobState", "JobStatus", "submit"), "job")}
 """The module of each rarely used name. The module is imported only when the name is first used."""

@@ -12,11 +12,11 @@ from typing import Any
 
 import anyio
 
+from actors._core.owned import ELSEWHERE, when_asker_left
 from actors.actor import Actor
 from actors.errors import Refused
 from actors.exit import Exit
 from actors.message import Ask
-from actors.owned import ELSEWHERE, when_asker_left
 
 WORKERS = 4
 """Default number of threads or processes of a pool."""

@@ -17,7 +17,7 @@ from typing import Any
 import msgpack
 import msgspec
 
-from actors.call import read_call
+from actors._core.call import read_call
 from actors.errors import Unpackable
 from actors.message import Ask, Message, Shared, Turn, find_type, reply_type, type_name, watch_types
 from actors.trace import Trace

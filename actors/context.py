@@ -9,28 +9,28 @@ from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import AbstractAsyncContextManager
 from typing import TYPE_CHECKING, Any, TypeVar, Unpack, overload
 
-from actors import current, lifecycle
-from actors.abandon import Abandonable
-from actors.call import PLAIN, decode_call, read_call
-from actors.cell import State
+from actors._core import current, lifecycle
+from actors._core.abandon import Abandonable
+from actors._core.call import PLAIN, decode_call, read_call
+from actors._core.cell import State
+from actors._core.links import link, unlink
+from actors._core.owned import ELSEWHERE, Later, start_background, when_asker_left
 from actors.clock import Clock
 from actors.codec import Frame, UrgentFrame
 from actors.errors import MailboxFull, StashFull
 from actors.exit import LINKED, NORMAL, Exit
-from actors.links import link, unlink
 from actors.log import Log
 from actors.mailbox import Overflow, wait
 from actors.message import Progress, Tell
-from actors.owned import ELSEWHERE, Later, start_background, when_asker_left
+from actors.patterns.stream import CAPACITY, CREDIT, Stream
 from actors.ref import Ref
 from actors.statistics import Statistics
-from actors.stream import CAPACITY, CREDIT, Stream
 from actors.supervision import ChildSpec, DynamicSupervisor, Keyed, Supervisor
 from actors.timer import Alarm, IdleTimeout, Timer
 from actors.trace import Trace
 
 if TYPE_CHECKING:
-    from actors.cell import Cell
+    from actors._core.cell import Cell
     from actors.durable.saver import Saver
     from actors.supervision import Args, ChildOptions, M, Receives, Tree
     from actors.system import System

@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import msgspec
 
-from actors.asks import DOWN, FULL, PendingAsks
+from actors._core.asks import DOWN, FULL, PendingAsks
 from actors.clock import Clock
 from actors.codec import Codec, Frame, Header, frame_size
 from actors.exit import MISSING, SYSTEM_STOPS

@@ -10,11 +10,12 @@ from typing import Any
 
 import msgspec
 
-from actors import current
-from actors.abandon import Abandonable
-from actors.asks import OK
-from actors.call import read_call
-from actors.cell import State
+from actors._core import current
+from actors._core.abandon import Abandonable
+from actors._core.asks import OK
+from actors._core.call import read_call
+from actors._core.cell import State
+from actors._core.owned import ELSEWHERE, when_asker_left
 from actors.durable.journal import JournalEntry, wait_for_commit
 from actors.durable.key import state_key
 from actors.durable.store import Change
@@ -22,8 +23,7 @@ from actors.errors import ActorError, Refused, StoreFailed
 from actors.exit import CRASHED, SHUTDOWN, Exit, describe_error
 from actors.job import Cancel, Inspect, JobRecord, JobRules, JobState, Result, Submit
 from actors.message import Progress, Tell, find_type
-from actors.owned import ELSEWHERE, when_asker_left
-from actors.pool import MIN_SECONDS, Pool, PoolSize, PoolStatistics, PoolStatus, Shrink
+from actors.patterns.pool import MIN_SECONDS, Pool, PoolSize, PoolStatistics, PoolStatus, Shrink
 from actors.ref import Down, Ref
 from actors.supervision import ChildSpec
 

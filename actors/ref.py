@@ -6,9 +6,9 @@ import asyncio
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
-from actors import current
-from actors.asks import CYCLE, FULL, REFUSED, TIMEOUT, TOO_LARGE
-from actors.call import PLAIN, encode_call
+from actors._core import current
+from actors._core.asks import CYCLE, FULL, REFUSED, TIMEOUT, TOO_LARGE
+from actors._core.call import PLAIN, encode_call
 from actors.codec import Address
 from actors.errors import UNHANDLED, ActorError, AskCycle, AskTimeout, MailboxFull, Refused
 from actors.exit import MISSING, Exit
@@ -16,9 +16,9 @@ from actors.message import AskOf, TellOf
 from actors.remoting.errors import UNREADABLE, FrameTooLarge
 
 if TYPE_CHECKING:
-    from actors.cell import Cell, Watcher
+    from actors._core.cell import Cell, Watcher
+    from actors._core.runtime import Runtime
     from actors.codec import Frame
-    from actors.runtime import Runtime
 
 _get_current_actor = current.actor.get
 _get_current_cause = current.cause.get

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 
+from actors._core.ring import HashRing, Key
 from actors.actor import Actor
 from actors.errors import Refused
 from actors.message import Message
 from actors.ref import Ref
-from actors.ring import HashRing, Key
 
 NO_MEMBERS = "no members"
 """The code of the ``Refused`` error when the group is empty."""

@@ -14,20 +14,24 @@ from typing import TYPE_CHECKING, Any, Literal, TypeVar, Unpack, overload
 import anyio
 import anyio.to_thread
 
-from actors import current, lifecycle
+from actors._core import current, lifecycle
+from actors._core.cell import Cell, ChildManager, State
+from actors._core.drain import drain
+from actors._core.heap import keep_heap
+from actors._core.instances import Root, create_instance
+from actors._core.keyed import KeyedRestartManager
+from actors._core.names import Names
+from actors._core.restart_manager import RestartManager
+from actors._core.runtime import Runtime, add_counts
+from actors._core.runtime import Tap as Tap
+from actors._core.shutdown import Shutdown
+from actors._core.worker import Workers
 from actors.actor import Actor
-from actors.cell import Cell, ChildManager, State
 from actors.clock import Clock
 from actors.codec import Frame
-from actors.drain import drain
 from actors.errors import Escalated, NameTaken, StartFailed, SystemClosed
 from actors.exit import CRASHED, KILLED, Exit
-from actors.groups import Groups
-from actors.heap import keep_heap
-from actors.keeper import RestartManager
-from actors.keyed import KeyedRestartManager
-from actors.names import Names
-from actors.overseer import Root, create_instance
+from actors.patterns.groups import Groups
 from actors.ref import Ref
 from actors.remoting import chase
 from actors.remoting.dialer import BACKOFF, CONNECT_SECONDS, Dialer, connect
@@ -38,14 +42,10 @@ from actors.remoting.process import NodeProcess
 from actors.remoting.ref import RemoteRef
 from actors.remoting.remoting import Remoting, check_node_name
 from actors.remoting.security import Security
-from actors.runtime import Runtime, add_counts
-from actors.runtime import Tap as Tap
-from actors.shutdown import Shutdown
 from actors.spans import Spans, configured_spans
 from actors.statistics import Node, Statistics, SystemStatistics, Totals
 from actors.supervision import Backoff, ChildSpec, DynamicSupervisor, Intensity, Keyed, Supervisor, child
 from actors.trace import Trace
-from actors.worker import Workers
 
 if TYPE_CHECKING:
     import signal
@@ -428,7 +428,7 @@ class System(Runtime):
         holder = await self.claims.claim(cell)
         if holder.node == self.name:
             return spec
-        from actors.remoting.elsewhere import build_proxy_spec, connect_to_holder  # needed only here
+        from actors.remoting.key_proxy import build_proxy_spec, connect_to_holder  # needed only here
 
         await connect_to_holder(self.remoting, holder)
         return build_proxy_spec(spec, holder.node)

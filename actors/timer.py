@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from actors import current
-from actors.cell import State
+from actors._core import current
+from actors._core.cell import State
 from actors.message import Tell
 from actors.ref import Ref
 
 if TYPE_CHECKING:
-    from actors.cell import Cell
+    from actors._core.cell import Cell
     from actors.clock import Handle
 
 RECHECK_SECONDS = 0.01

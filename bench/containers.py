@@ -29,7 +29,7 @@ from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import DEPLOYMENTS
 from orchestrator.client.protocol import Request, Verb
 from orchestrator.kubelet.runtime.docker.engine import MAX_STARTS, DockerEngine, disconnect
-from orchestrator.kubelet.runtime.docker.reading import is_sandbox, network_names
+from orchestrator.kubelet.runtime.docker.parsing import is_sandbox, network_names
 from orchestrator.kubelet.runtime.docker.specification import POD_NAMESPACE, POD_UID
 from tests.e2e.daemon import Daemon
 from tests.e2e.images import IMAGE, require_docker

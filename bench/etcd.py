@@ -13,7 +13,7 @@ from pathlib import Path
 
 from orchestrator.bench.cell import BenchmarkCell
 from orchestrator.bench.measure import measure_cell
-from orchestrator.daemon.loop import new_loop
+from orchestrator.cluster.host.loop import new_loop
 from orchestrator.daemon.process import configure_logging, tune_process
 from tests.store import etcd
 

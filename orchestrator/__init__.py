@@ -14,16 +14,16 @@ from orchestrator.version import __version__ as __version__
 
 if TYPE_CHECKING:
     from orchestrator.apimachinery.errors import StatusError as StatusError
-    from orchestrator.controllers.machinery.actions import Apply as Apply
-    from orchestrator.controllers.machinery.actions import Delete as Delete
-    from orchestrator.controllers.machinery.actions import Emit as Emit
-    from orchestrator.controllers.machinery.actions import Observed as Observed
-    from orchestrator.controllers.machinery.actions import RequeueAfter as RequeueAfter
-    from orchestrator.controllers.machinery.actions import RequeueAt as RequeueAt
-    from orchestrator.controllers.machinery.actions import SetCondition as SetCondition
-    from orchestrator.controllers.machinery.actions import SetStatus as SetStatus
-    from orchestrator.controllers.machinery.controller import Controller as Controller
-    from orchestrator.controllers.machinery.standalone import run_controllers as run_controllers
+    from orchestrator.controllers.framework.actions import Apply as Apply
+    from orchestrator.controllers.framework.actions import Delete as Delete
+    from orchestrator.controllers.framework.actions import Emit as Emit
+    from orchestrator.controllers.framework.actions import Observed as Observed
+    from orchestrator.controllers.framework.actions import RequeueAfter as RequeueAfter
+    from orchestrator.controllers.framework.actions import RequeueAt as RequeueAt
+    from orchestrator.controllers.framework.actions import SetCondition as SetCondition
+    from orchestrator.controllers.framework.actions import SetStatus as SetStatus
+    from orchestrator.controllers.framework.controller import Controller as Controller
+    from orchestrator.controllers.framework.standalone import run_controllers as run_controllers
     from orchestrator.embedding import Cluster as Cluster
     from orchestrator.embedding import Unmet as Unmet
     from orchestrator.embedding.plan import Plan as Plan
@@ -37,10 +37,10 @@ PUBLIC = {
     "Plan": "orchestrator.embedding.plan",
     **dict.fromkeys(
         ("Apply", "Delete", "Emit", "Observed", "RequeueAfter", "RequeueAt", "SetCondition", "SetStatus"),
-        "orchestrator.controllers.machinery.actions",
+        "orchestrator.controllers.framework.actions",
     ),
-    "Controller": "orchestrator.controllers.machinery.controller",
-    "run_controllers": "orchestrator.controllers.machinery.standalone",
+    "Controller": "orchestrator.controllers.framework.controller",
+    "run_controllers": "orchestrator.controllers.framework.standalone",
 }
 """Public names for embedders and authors of controllers, by module. They are imported on first use, so that commands
 and worker processes start faster."""

@@ -1,6 +1,6 @@
-"""The settings of a cluster, at the import path that programs use; defined in ``orchestrator.daemon.config``."""
+"""The settings of a cluster, at the import path that programs use; defined in ``orchestrator.cluster.config``."""
 
-from orchestrator.daemon.config import (
+from orchestrator.cluster.config import (
     DEFAULT_PORT,
     MAX_NODES,
     RUNTIMES,
@@ -12,7 +12,7 @@ from orchestrator.daemon.config import (
     scheduler,
     settings,
 )
-from orchestrator.daemon.errors import ConfigError
+from orchestrator.cluster.errors import ConfigError
 
 __all__ = [
     "DEFAULT_PORT",

@@ -13,13 +13,13 @@ from typing import Any, Self
 from actors import Ref, System, child
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.client import Client
-from orchestrator.client.fake import FakeApi
 from orchestrator.client.informer import Informer
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import Kind
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Identity
 from orchestrator.client.recorder import EventRecorder, EventWriter
+from tests.client.fake import FakeApi
 
 
 class Harness:

@@ -10,7 +10,7 @@ from typing import Never, get_type_hints
 import pytest
 
 from actors import Actor, Ask, Refused
-from actors.accepted import annotated_types
+from actors._core.accepted import annotated_types
 from orchestrator.embedding import Cluster
 
 ROOT = Path(__file__).parents[1]

@@ -18,8 +18,8 @@ from actors.exit import MOVED, Exit
 from actors.log import log
 
 if TYPE_CHECKING:
-    from actors.cell import Cell
-    from actors.runtime import Runtime
+    from actors._core.cell import Cell
+    from actors._core.runtime import Runtime
 
 RENEWALS = 4
 """Renewals in the time of a lease. The actors end when the last quarter of it begins."""

@@ -7,7 +7,7 @@ import sys
 import types
 from typing import Annotated, Any, NamedTuple, Union, get_args, get_origin, get_type_hints
 
-from actors.accepted import annotated_types
+from actors._core.accepted import annotated_types
 from actors.durable import DURABLE_MARKER
 
 

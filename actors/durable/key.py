@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from actors.cell import Cell
+from actors._core.cell import Cell
 
 
 def state_key(cell: Cell) -> str:

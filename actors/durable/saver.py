@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from actors.asks import OK
-from actors.call import read_call
-from actors.cell import Cell
+from actors._core.asks import OK
+from actors._core.call import read_call
+from actors._core.cell import Cell
+from actors._core.owned import ELSEWHERE, Later
 from actors.codec import Frame
 from actors.durable.fields import DurableFields, event_name, set_defaults
 from actors.durable.journal import Journal, JournalEntry, wait_for_commit
@@ -22,10 +23,9 @@ from actors.durable.key import state_key
 from actors.durable.store import Change, Stored
 from actors.errors import MailboxFull, Refused, StateUnreadable, StoreFailed, Unpackable
 from actors.exit import CRASHED, MOVED, Exit
-from actors.owned import ELSEWHERE, Later
 
 if TYPE_CHECKING:
-    from actors.cell import Instance
+    from actors._core.cell import Instance
 
 MIN_EVENT_BYTES = 64 << 10
 """Events are replaced by a snapshot when they take more than the last snapshot, but not before this size.

@@ -16,17 +16,17 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 import msgspec
 
-from actors.asks import CYCLE
-from actors.call import read_call
-from actors.cell import Cell
+from actors._core.asks import CYCLE
+from actors._core.call import read_call
+from actors._core.cell import Cell
 from actors.remoting import wire
 from actors.remoting.errors import UNREADABLE, ConnectionViolation
 from actors.remoting.remote_ask import AskOrigin, RemoteAsk
 
 if TYPE_CHECKING:
+    from actors._core.runtime import Runtime
     from actors.codec import Frame
     from actors.ref import Ref
-    from actors.runtime import Runtime
 
 MAX_HOPS = 64
 """Maximum number of connections that a chase follows. A longer cycle ends at its deadline."""

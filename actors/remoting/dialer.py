@@ -6,7 +6,7 @@ import asyncio
 import ssl
 from typing import Any
 
-from actors.lifecycle import wait_until_done
+from actors._core.lifecycle import wait_until_done
 from actors.log import log
 from actors.remoting.connection import NodeConnection
 from actors.remoting.errors import ConnectionViolation, PeerRefused, Unreachable

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, cast
 
 import msgspec
 
-from actors.asks import CYCLE, DOWN, FULL, OK, REFUSED, TIMEOUT, TOO_LARGE, OpenAsk
-from actors.call import PLAIN, encode_call
+from actors._core.asks import CYCLE, DOWN, FULL, OK, REFUSED, TIMEOUT, TOO_LARGE, OpenAsk
+from actors._core.call import PLAIN, encode_call
 from actors.codec import Frame, Route, UrgentFrame
 from actors.errors import MailboxFull
 from actors.exit import MISSING, SYSTEM_STOPS
@@ -28,9 +28,9 @@ from actors.remoting.watches import IncomingWatches, OutgoingWatches
 from actors.trace import Trace
 
 if TYPE_CHECKING:
-    from actors.cell import Cell
+    from actors._core.cell import Cell
+    from actors._core.runtime import Runtime
     from actors.remoting.connection import NodeConnection
-    from actors.runtime import Runtime
 
 STATUSES = (OK, REFUSED, DOWN, TIMEOUT, FULL, CYCLE)
 WITHDRAW_VERSION = 3

@@ -16,14 +16,14 @@ import importlib
 from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Any
 
-from actors import lifecycle
+from actors._core import lifecycle
+from actors._core.cell import State
+from actors._core.drain import count_handled_if_idle
+from actors._core.restart_manager import RestartManager
 from actors.actor import Actor
-from actors.cell import State
 from actors.codec import Frame, frame_size
-from actors.drain import count_handled_if_idle
 from actors.errors import ActorError, AskTimeout, MailboxFull, NameTaken, Refused, StartFailed
 from actors.exit import CRASHED, MISSING, NORMAL, SHUTDOWN, Exit
-from actors.keeper import RestartManager
 from actors.message import Ask, Turn, find_class_name
 from actors.ref import Down, Ref
 from actors.remoting.errors import FrameTooLarge
@@ -31,7 +31,7 @@ from actors.remoting.wire import ASK_HEAD
 from actors.supervision import Restart, should_restart_after
 
 if TYPE_CHECKING:
-    from actors.cell import Cell
+    from actors._core.cell import Cell
 
 SPAWNER = "spawner"
 """The path of the spawner on nodes that accept placed actors."""

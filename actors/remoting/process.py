@@ -13,10 +13,10 @@ from typing import Any
 
 import msgspec
 
+from actors._core.lifecycle import wait_until_done
 from actors.actor import Actor
 from actors.errors import ActorError
 from actors.exit import Exit
-from actors.lifecycle import wait_until_done
 from actors.ref import Down
 from actors.remoting.errors import ConnectionViolation
 from actors.remoting.limits import Limits

@@ -6,9 +6,9 @@ import asyncio
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from actors import current
-from actors.asks import DOWN
-from actors.call import PLAIN, read_call
+from actors._core import current
+from actors._core.asks import DOWN
+from actors._core.call import PLAIN, read_call
 from actors.codec import contiguous_body
 from actors.errors import Refused
 from actors.message import AskOf, TellOf
@@ -17,11 +17,11 @@ from actors.remoting import wire
 from actors.remoting.errors import DISCONNECTED, UNREADABLE, FrameTooLarge
 
 if TYPE_CHECKING:
-    from actors.cell import Cell, Watcher
+    from actors._core.cell import Cell, Watcher
+    from actors._core.runtime import Runtime
     from actors.codec import Frame
     from actors.remoting.peer import Peer
     from actors.remoting.remoting import Remoting
-    from actors.runtime import Runtime
 
 P = TypeVar("P")
 R = TypeVar("R")

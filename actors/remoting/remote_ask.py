@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Protocol
 
-from actors.asks import OpenAsk, Reply
+from actors._core.asks import OpenAsk, Reply
 from actors.ref import Ref
 
 

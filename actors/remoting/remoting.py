@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 import msgspec
 
-from actors.lifecycle import wait_until_done
+from actors._core.lifecycle import wait_until_done
 from actors.log import log
 from actors.remoting.connection import LINGER_SECONDS, NodeConnection
 from actors.remoting.errors import ConnectionViolation, Unreachable
@@ -32,8 +32,8 @@ from actors.remoting.session import ProtocolSession
 from actors.remoting.statistics import RemotingStatistics
 
 if TYPE_CHECKING:
+    from actors._core.runtime import Runtime
     from actors.clock import Clock
-    from actors.runtime import Runtime
 
 REFUSAL_WINDOW_SECONDS = 10.0
 """Each kind of refusal is logged once per window; further ones are only counted."""

@@ -12,7 +12,7 @@ from actors.remoting.errors import DISCONNECTED, UNREADABLE, ConnectionViolation
 from actors.remoting.limits import MAX_WATCHES
 
 if TYPE_CHECKING:
-    from actors.cell import Watcher
+    from actors._core.cell import Watcher
 
 REFUSED = "refused"
 """The reason of the ``Down`` if the other node has too many watches."""

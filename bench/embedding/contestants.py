@@ -9,7 +9,7 @@ import time
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from orchestrator.memory.large_pages import resident_bytes
+from orchestrator.daemon.memory.large_pages import resident_bytes
 
 MB = 1024 * 1024
 WEB = {

@@ -28,8 +28,8 @@ from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import ENDPOINTSLICES, INGRESSES, SERVICES
 from orchestrator.client.kubeconfig import load_kubeconfig
+from orchestrator.cluster.host.ports import free_port
 from orchestrator.daemon.datadir import read_record
-from orchestrator.daemon.ports import free_port
 
 RESULT = Path(__file__).parents[1] / "results" / "router.json"
 PODIUM = (sys.executable, "-m", "orchestrator.cli.main")

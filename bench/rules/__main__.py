@@ -17,9 +17,9 @@ from pathlib import Path
 from typing import Any
 
 from orchestrator.cli.bench import describe_machine
-from orchestrator.proxy.nftables.ruleset import build_diff_commands, build_replace_commands
-from orchestrator.proxy.portals import ProxyLocation, ServicePort, build_service_ports
-from orchestrator.proxy.translation import build_dnat_ruleset
+from orchestrator.network.proxy.dnat_rules import build_dnat_ruleset
+from orchestrator.network.proxy.nftables.ruleset import build_diff_commands, build_replace_commands
+from orchestrator.network.proxy.service_ports import ProxyLocation, ServicePort, build_service_ports
 
 RESULT = Path(__file__).parents[1] / "results" / "rules.json"
 TABLE = "inet podium-bench"

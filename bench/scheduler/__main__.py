@@ -59,8 +59,8 @@ def _in_a_process(cell: Cell, options: argparse.Namespace) -> dict[str, Any]:
 
 def _run(cell: Cell, options: argparse.Namespace) -> dict[str, Any]:
     from bench.scheduler.driver import measure
-    from orchestrator.bench.hops import CpuProfiler
-    from orchestrator.daemon.loop import new_loop
+    from orchestrator.bench.cpu_profile import CpuProfiler
+    from orchestrator.cluster.host.loop import new_loop
     from orchestrator.daemon.process import tune_process
 
     tune_process()

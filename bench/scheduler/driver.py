@@ -22,17 +22,17 @@ from bench.scheduler import shapes
 from bench.scheduler.cells import Cell, Churn, Delete, Namespaces, Nodes, Pods, Service
 from bench.scheduler.recount import recount
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.bench.hops import CpuProfiler
+from orchestrator.bench.cpu_profile import CpuProfiler
 from orchestrator.client.client import Client, raise_for_status
 from orchestrator.client.kinds import NAMESPACES, NODES, PODS, PRIORITYCLASSES, SERVICEACCOUNTS, SERVICES, Kind
 from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, delete, patch
 from orchestrator.client.view import PartDecoder, View
-from orchestrator.composition.cluster import ClusterRuntime
-from orchestrator.composition.pki import load_or_create_pki
-from orchestrator.composition.specs import RESTARTS
-from orchestrator.daemon.config import ClusterConfig
-from orchestrator.daemon.ports import free_port
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.host.ports import free_port
+from orchestrator.cluster.keys import load_or_create_pki
+from orchestrator.cluster.runtime import ClusterRuntime
+from orchestrator.cluster.specs import RESTARTS
 from orchestrator.store.protocol import StoreStatus
 
 BATCH = 100

@@ -29,7 +29,7 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import NAMESPACES, PODS
 from orchestrator.client.kubeconfig import load_kubeconfig
-from orchestrator.daemon.ports import free_port
+from orchestrator.cluster.host.ports import free_port
 
 RESULT = Path(__file__).parents[1] / "results" / "start.json"
 POLL_SECONDS = 0.005

@@ -19,11 +19,11 @@ from typing import Any
 
 from actors import Mailbox, Ref, System, child
 from bench.store.machine import facts
-from orchestrator.daemon.loop import new_loop
+from orchestrator.cluster.host.loop import new_loop
+from orchestrator.daemon.memory.large_pages import LargePages, resident_bytes
 from orchestrator.daemon.process import tune_process
-from orchestrator.memory.large_pages import LargePages, resident_bytes
+from orchestrator.store.log.sqlite_log import SqliteLog
 from orchestrator.store.protocol import Batch, Change, Range, StoreStatus
-from orchestrator.store.sqlite_log import SqliteLog
 from orchestrator.store.store import Store
 
 WRITERS = 64

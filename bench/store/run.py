@@ -22,8 +22,8 @@ from rich.table import Table
 from actors import Mailbox, Ref, System, child
 from bench.store.growth import run
 from bench.store.machine import facts
+from orchestrator.store.log.sqlite_log import SqliteLog
 from orchestrator.store.protocol import Batch, Change, Range, StoreStatus
-from orchestrator.store.sqlite_log import SqliteLog
 from orchestrator.store.store import Store
 
 VALUE = (os.urandom(300), os.urandom(200), os.urandom(524))

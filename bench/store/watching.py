@@ -20,7 +20,7 @@ from typing import Any
 from actors import Actor, Mailbox, Ref, System, child
 from bench.store.growth import run, spec
 from bench.store.machine import facts
-from orchestrator.memory.large_pages import resident_bytes
+from orchestrator.daemon.memory.large_pages import resident_bytes
 from orchestrator.store.protocol import Batch, Change, Changes, StoreStatus, Watch, WatchCredit
 
 BATCH = 200

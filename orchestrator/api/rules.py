@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from functools import cache
 
-from orchestrator.api import (
+from orchestrator.api.codec.zeros import build_zero_status
+from orchestrator.api.groups import (
     admission_policies,
     admissionregistration,
     apiextensions,
@@ -14,26 +15,25 @@ from orchestrator.api import (
     batch,
     certificates,
     coordination,
-    core,
     endpoint_slices,
     flowcontrol,
     networking,
-    node,
     policy,
     rbac,
     resource,
+    runtime_class,
     scheduling,
     storage,
     storagemigration,
 )
+from orchestrator.api.groups.core import rules as core_rules
 from orchestrator.api.schema import load_schema
 from orchestrator.api.strategy import Rules, spec_changed
-from orchestrator.api.zeros import build_zero_status
 
 __all__ = ["Rules", "build_generic_rules", "find_rules"]
 
 _MODULES = (
-    core,
+    core_rules,
     apps,
     batch,
     autoscaling,
@@ -47,7 +47,7 @@ _MODULES = (
     certificates,
     admissionregistration,
     admission_policies,
-    node,
+    runtime_class,
     flowcontrol,
     apiextensions,
     apiregistration,

@@ -12,12 +12,12 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from orchestrator.api.cells import NAME_AND_AGE, build_name_created_row
-from orchestrator.api.zeros import build_zero_status, fill_object_zero_values, fill_status_zero_values
-from orchestrator.apimachinery.apply import RESET_MAIN, RESET_STATUS
+from orchestrator.api.codec.zeros import build_zero_status, fill_object_zero_values, fill_status_zero_values
+from orchestrator.api.table_cells import NAME_AND_AGE, build_name_created_row
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError
-from orchestrator.apimachinery.field_sets import MEMBER, FieldSet
+from orchestrator.apimachinery.managed_fields.apply import RESET_MAIN, RESET_STATUS
+from orchestrator.apimachinery.managed_fields.field_sets import MEMBER, FieldSet
 from orchestrator.apimachinery.meta import unqualified_finalizers, validate_object_meta, validate_object_meta_update
 from orchestrator.apimachinery.names import NameRule, check_dns_subdomain, check_path_segment
 from orchestrator.apimachinery.tables import Column

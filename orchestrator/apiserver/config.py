@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from orchestrator.apiserver.audit.settings import AuditSettings
     from orchestrator.apiserver.authentication.configuration import AuthenticationConfiguration
     from orchestrator.apiserver.authorization.configuration import Authorizers
-    from orchestrator.apiserver.service import WebhookService
+    from orchestrator.apiserver.webhook_service import WebhookService
 
 GIT_VERSION = "v1.37.2+podium"
 """The Kubernetes release whose API is served; clients compare major and minor with their own."""

@@ -8,8 +8,8 @@ from orchestrator.api.custom.definition import CustomResource
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.reads.components import PLURAL as COMPONENTS
-from orchestrator.apiserver.reads.measured import METRICS_GROUP
-from orchestrator.apiserver.special.reviews import KINDS as REVIEWS
+from orchestrator.apiserver.reads.resource_metrics import METRICS_GROUP
+from orchestrator.apiserver.registry.reviews import KINDS as REVIEWS
 from orchestrator.client.protocol import Response, Verb
 
 Handler = Callable[[Call], Awaitable[Response]]

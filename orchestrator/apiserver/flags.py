@@ -104,7 +104,7 @@ def _read_audit_webhook(flags: Mapping[str, Any], path: str | None) -> Any:
     if not path:
         return None
     from orchestrator.apiserver.audit.settings import WebhookSettings
-    from orchestrator.apiserver.service import read_service
+    from orchestrator.apiserver.webhook_service import read_service
 
     buffered = flags.get("audit-webhook-batch-buffer-size", 10_000)
     size = flags.get("audit-webhook-batch-max-size", 400)
@@ -135,7 +135,7 @@ def _read_token_webhook(flags: Mapping[str, Any]) -> Any:
     path = flags.get("authentication-token-webhook-config-file")
     if not path:
         return None
-    from orchestrator.apiserver.service import read_service
+    from orchestrator.apiserver.webhook_service import read_service
 
     service = _read_flag_file("authentication-token-webhook-config-file", read_service, path)
     return service, _read_duration_flag(flags, "authentication-token-webhook-cache-ttl", 120.0)

@@ -8,10 +8,10 @@ from typing import Any
 
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.compiled import pack_definition
+from orchestrator.apiserver.authorization.rbac import RBAC_GROUP, RbacAuthorizer
 from orchestrator.apiserver.keys import split_key
 from orchestrator.apiserver.mirror import ObjectMirror
-from orchestrator.apiserver.rbac import RBAC_GROUP, RbacAuthorizer
-from orchestrator.apiserver.special.allocator import ServiceAllocator
+from orchestrator.apiserver.registry.allocator import ServiceAllocator
 
 RBAC_KINDS = {
     "roles": "Role",

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from orchestrator.api.custom.catalog import ResourceCatalog
-from orchestrator.apimachinery import apply as server_side
-from orchestrator.apimachinery.apply import RESET_MAIN, RESET_STATUS
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field_sets import MEMBER, FieldSet
+from orchestrator.apimachinery.managed_fields import apply as server_side
+from orchestrator.apimachinery.managed_fields.apply import RESET_MAIN, RESET_STATUS
+from orchestrator.apimachinery.managed_fields.field_sets import MEMBER, FieldSet
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.objects import type_of
 

@@ -25,17 +25,26 @@ from orchestrator.apiserver.admission.webhooks.client import WebhookClient
 from orchestrator.apiserver.admission.webhooks.endpoints import EndpointResolver
 from orchestrator.apiserver.admission.webhooks.plugins import WebhookAdmission
 from orchestrator.apiserver.aggregation.servers import AggregatedServerRegistry
+from orchestrator.apiserver.authentication.authenticator import TokenAuthenticator, TokenReader
 from orchestrator.apiserver.authentication.bootstrap_tokens import BootstrapTokenReader
+from orchestrator.apiserver.authentication.request_authenticator import RequestAuthenticator
 from orchestrator.apiserver.authentication.sessions import SessionIssuer
-from orchestrator.apiserver.authn import TokenAuthenticator, TokenReader
-from orchestrator.apiserver.authorizer import Authorizer
+from orchestrator.apiserver.authentication.tokens import TokenSigner
+from orchestrator.apiserver.authorization.authorizer import Authorizer
+from orchestrator.apiserver.authorization.nodes.feed import TAG as NODES_TAG
+from orchestrator.apiserver.authorization.nodes.feed import NodeRelationsWatcher
+from orchestrator.apiserver.authorization.rbac import RbacAuthorizer
+from orchestrator.apiserver.bootstrap.default_objects import DefaultObjectReconciler
+from orchestrator.apiserver.bootstrap.endpoint_reconciler import RECONCILE_SECONDS, EndpointReconciler
 from orchestrator.apiserver.bootstrap.endpoints import ServerAddress
 from orchestrator.apiserver.bootstrap.objects import bootstrap_objects
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.conversion.converter import WebhookConverter
 from orchestrator.apiserver.conversion.reading import storage_for_reading
 from orchestrator.apiserver.dispatch import Handler, HandlerTable
-from orchestrator.apiserver.door_messages import (
+from orchestrator.apiserver.flowcontrol.control import FlowControl
+from orchestrator.apiserver.flowcontrol.gate import FlowControlGate
+from orchestrator.apiserver.frontend_messages import (
     DEFINE_SECONDS,
     Authenticate,
     Authorize,
@@ -54,44 +63,35 @@ from orchestrator.apiserver.door_messages import (
     ServerInfo,
     ServerRequest,
 )
-from orchestrator.apiserver.endpoint_reconciler import RECONCILE_SECONDS, EndpointReconciler
-from orchestrator.apiserver.first_objects import DefaultObjectReconciler
-from orchestrator.apiserver.flowcontrol.control import FlowControl
-from orchestrator.apiserver.flowcontrol.entry import FlowControlGate
-from orchestrator.apiserver.gatekeeper import RequestAuthenticator
 from orchestrator.apiserver.listeners import connect_mirror_listeners
 from orchestrator.apiserver.mirror import ObjectMirror
-from orchestrator.apiserver.nodes.feed import TAG as NODES_TAG
-from orchestrator.apiserver.nodes.feed import NodeRelationsWatcher
 from orchestrator.apiserver.outbound import OutboundClient
-from orchestrator.apiserver.rbac import RbacAuthorizer
 from orchestrator.apiserver.reads.components import serve_component_statuses
 from orchestrator.apiserver.reads.get import get_object
 from orchestrator.apiserver.reads.history import read_history
 from orchestrator.apiserver.reads.list import list_objects
-from orchestrator.apiserver.reads.measured import ResourceMetricsHandler
 from orchestrator.apiserver.reads.past import PastStoreClient, find_past_revision
+from orchestrator.apiserver.reads.resource_metrics import ResourceMetricsHandler
 from orchestrator.apiserver.reads.timeline import read_timeline
 from orchestrator.apiserver.reads.watch import start_watch
+from orchestrator.apiserver.registry.allocator import ServiceAllocator
+from orchestrator.apiserver.registry.eviction import evict_pod
+from orchestrator.apiserver.registry.kinds import KindChecks
+from orchestrator.apiserver.registry.reviews import ReviewHandler
+from orchestrator.apiserver.registry.scale import get_scale
+from orchestrator.apiserver.registry.token import TokenIssuer
 from orchestrator.apiserver.retention import EventLeases
-from orchestrator.apiserver.special.allocator import ServiceAllocator
-from orchestrator.apiserver.special.eviction import evict_pod
-from orchestrator.apiserver.special.kinds import KindChecks
-from orchestrator.apiserver.special.reviews import ReviewHandler
-from orchestrator.apiserver.special.scale import get_scale
-from orchestrator.apiserver.special.token import TokenIssuer
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.apiserver.streaming.backends import ProxyBackendResolver
 from orchestrator.apiserver.streaming.locate import PodLocator
-from orchestrator.apiserver.tokens import TokenSigner
 from orchestrator.apiserver.uids import new_uid
-from orchestrator.apiserver.writes.cache import WriteTemplateCache
-from orchestrator.apiserver.writes.collection import delete_collection
 from orchestrator.apiserver.writes.commit import WriteCommitter
-from orchestrator.apiserver.writes.known import LastValueCache
+from orchestrator.apiserver.writes.delete_collection import delete_collection
+from orchestrator.apiserver.writes.dispatcher import RequestDispatcher
+from orchestrator.apiserver.writes.last_value_cache import LastValueCache
 from orchestrator.apiserver.writes.queue import WriteQueue
-from orchestrator.apiserver.writes.requests import RequestDispatcher
 from orchestrator.apiserver.writes.stages import WritePipeline
+from orchestrator.apiserver.writes.template_cache import WriteTemplateCache
 from orchestrator.apiserver.writes.write import Auditor
 from orchestrator.client.node_requests import NodeRequest
 from orchestrator.client.protocol import ApiRequest, BatchRequest, Response, Verb

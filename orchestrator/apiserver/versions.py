@@ -12,9 +12,9 @@ from typing import Any
 import msgspec
 import orjson
 
-from orchestrator.api.autoscaling import METRICS
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import CustomResource
+from orchestrator.api.groups.autoscaling import METRICS
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import EncodedObject, Object, encode
 from orchestrator.client.protocol import Response

@@ -19,7 +19,7 @@ from orchestrator.bench.session import BenchmarkSession
 from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kubeconfig import load_kubeconfig
-from orchestrator.daemon.loop import new_loop
+from orchestrator.cluster.host.loop import new_loop
 
 
 async def run_client(kubeconfig: str, cell: BenchmarkCell) -> None:

@@ -21,19 +21,19 @@ from typing import Any
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.certs import write_secret
 from orchestrator.bench.cell import BenchmarkCell
-from orchestrator.bench.census import measure_actor_memory
-from orchestrator.bench.hops import CpuProfiler
+from orchestrator.bench.cpu_profile import CpuProfiler
+from orchestrator.bench.memory_census import measure_actor_memory
 from orchestrator.client.kinds import PODS
-from orchestrator.composition.cluster import ClusterRuntime
-from orchestrator.composition.pki import load_or_create_pki
-from orchestrator.composition.specs import build_component_spec
-from orchestrator.daemon.config import ClusterConfig
-from orchestrator.daemon.ports import free_port
-from orchestrator.memory.housekeeper import MemoryHousekeeper
-from orchestrator.memory.large_pages import resident_bytes
-from orchestrator.memory.policy import DEDICATED
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.host.ports import free_port
+from orchestrator.cluster.keys import load_or_create_pki
+from orchestrator.cluster.runtime import ClusterRuntime
+from orchestrator.cluster.specs import build_component_spec
+from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
+from orchestrator.daemon.memory.large_pages import resident_bytes
+from orchestrator.daemon.memory.policy import DEDICATED
+from orchestrator.pki.certificates import write_secret
 from orchestrator.store.protocol import Range, StatusReply, StoreStatus
 
 MAX_LINE_BYTES = 64 << 20

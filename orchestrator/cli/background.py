@@ -10,9 +10,9 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.errors import CommandError
+from orchestrator.cluster.config import ClusterConfig, document
 from orchestrator.daemon import datadir
-from orchestrator.daemon.config import ClusterConfig, document
 
 START_SECONDS = 60.0
 """How long a daemon may take until its API answers. Replaying a large log takes far less."""

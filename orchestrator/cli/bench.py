@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.bench.cell import CELLS, SCENARIOS
-from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.errors import CommandError
 
 if TYPE_CHECKING:
     from orchestrator.bench.measure import PhaseProfiles
@@ -56,8 +56,8 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 def run(options: argparse.Namespace) -> int:
     from orchestrator.bench.cell import BenchmarkCell
     from orchestrator.bench.measure import PhaseProfiles, measure_cell
-    from orchestrator.daemon.config import placement
-    from orchestrator.daemon.loop import new_loop
+    from orchestrator.cluster.config import placement
+    from orchestrator.cluster.host.loop import new_loop
     from orchestrator.daemon.process import configure_logging, tune_process
 
     configure_logging()

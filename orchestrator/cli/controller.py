@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.errors import CommandError
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -28,7 +28,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 def run(options: argparse.Namespace) -> int:
     from orchestrator.client.errors import KubeconfigError
     from orchestrator.client.kubeconfig import load_kubeconfig
-    from orchestrator.controllers.machinery.standalone import run_controllers
+    from orchestrator.controllers.framework.standalone import run_controllers
 
     classes = [_import_controller_class(reference) for reference in options.controllers]
     try:
@@ -46,7 +46,7 @@ def run(options: argparse.Namespace) -> int:
 
 def _import_controller_class(reference: str) -> Any:
     """Import the class of ``module:Class``. Modules in the current directory can be imported too."""
-    from orchestrator.controllers.machinery.controller import Controller
+    from orchestrator.controllers.framework.controller import Controller
 
     module, _, name = reference.partition(":")
     if not name:

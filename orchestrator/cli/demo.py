@@ -13,11 +13,12 @@ import yaml
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.cli.terminal import CommandError, format_duration
+from orchestrator.cli.errors import CommandError
 from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import DEPLOYMENTS, Kind, find_kind
 from orchestrator.client.kubeconfig import load_kubeconfig
+from orchestrator.daemon.progress import format_duration
 
 READY_SECONDS = 60.0
 RESPONSE_SECONDS = 10.0

@@ -10,9 +10,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from orchestrator.cli import members
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
-from orchestrator.cli.terminal import CommandError, ProgressPrinter, format_duration
-from orchestrator.daemon import datadir, shutdown_order
+from orchestrator.cluster.host import shutdown_request
+from orchestrator.daemon import datadir
+from orchestrator.daemon.progress import ProgressPrinter, format_duration
 
 GRACE_SECONDS = 60
 """The default limit on the grace period of pods when the daemon stops. Most pods ask for 30 s."""
@@ -75,7 +77,7 @@ def stop_daemon(options: argparse.Namespace, data_dir: Path) -> int:
     began = time.monotonic()
     if not record.stopping:  # A second signal would kill the pods.
         if options.shutdown:
-            shutdown_order.request_shutdown(data_dir, record.pid)
+            shutdown_request.request_shutdown(data_dir, record.pid)
         os.kill(record.pid, signal.SIGTERM if options.keep_containers else signal.SIGINT)
     default_grace = MAX_GRACE_SECONDS if options.shutdown else GRACE_SECONDS
     deadline = began + (default_grace if options.grace_period is None else options.grace_period)
@@ -98,7 +100,7 @@ def end_former_nodes(data_dir: Path, nodes: int) -> None:
         return
     import asyncio
 
-    from orchestrator.composition.remains import remove_orphaned_pods
+    from orchestrator.cluster.cleanup import remove_orphaned_pods
     from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
     try:

@@ -15,11 +15,12 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.durations import parse_duration_argument
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.terminal import CommandError, format_duration
+from orchestrator.daemon.progress import format_duration
 
 if TYPE_CHECKING:
     from orchestrator.embedding.cluster import Cluster
@@ -61,7 +62,7 @@ def run(options: argparse.Namespace) -> int:
 
 def read_cluster_objects(session: CommandSession) -> list[Object]:
     """Every object that the user may read."""
-    from orchestrator.testing.forking import REGENERATED_RESOURCES
+    from orchestrator.embedding.forks.forking import REGENERATED_RESOURCES
 
     objects: list[Object] = []
     forbidden = []
@@ -83,10 +84,10 @@ def read_cluster_objects(session: CommandSession) -> list[Object]:
 
 def read_snapshot(path: Path) -> tuple[list[Object], float | None]:
     """The objects in a snapshot of the store, and the time when it was saved, if that is known."""
+    from orchestrator.embedding.forks.forking import decode_store_objects
     from orchestrator.store.backup import read_snapshot_values
-    from orchestrator.store.snapshot import UnreadableSnapshot
+    from orchestrator.store.mvcc.snapshot import UnreadableSnapshot
     from orchestrator.store.snapshot_file import SnapshotDamaged
-    from orchestrator.testing.forking import decode_store_objects
 
     try:
         values, saved = read_snapshot_values(path)
@@ -99,8 +100,8 @@ def read_snapshot(path: Path) -> tuple[list[Object], float | None]:
 
 async def _run_on_fork(dump: list[Object], command_line: list[str], within: float, begin: float | None) -> int:
     from orchestrator.embedding.cluster import Fork
+    from orchestrator.embedding.forks.forking import describe_changes, read_workload_pods
     from orchestrator.embedding.unmet import Unmet
-    from orchestrator.testing.forking import describe_changes, read_workload_pods
 
     start_time = None if begin is None else datetime.fromtimestamp(begin, UTC)
     async with Fork(dump, serve=True, begin=start_time) as cluster:

@@ -16,16 +16,16 @@ from urllib.parse import urlsplit
 import msgspec
 
 from orchestrator.cli.background import launch_daemon
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
-from orchestrator.cli.terminal import CommandError
 from orchestrator.cli.token import parse_token
-from orchestrator.client.joining import CA_HASH_PATTERN
+from orchestrator.client.nodes.joining import CA_HASH_PATTERN
+from orchestrator.cluster.config import DEFAULT_PORT, RUNTIMES, ClusterConfig, document, load
+from orchestrator.cluster.errors import ConfigError
 from orchestrator.daemon import datadir
-from orchestrator.daemon.config import DEFAULT_PORT, RUNTIMES, ClusterConfig, document, load
-from orchestrator.daemon.errors import ConfigError
 
 if TYPE_CHECKING:
-    from orchestrator.joining.record import Membership
+    from orchestrator.daemon.joining.membership_file import Membership
 
 NODE_NAME_PATTERN = re.compile(r"[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?")
 TAINT_EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
@@ -100,10 +100,10 @@ def parse_taints(text: str) -> list[dict[str, str]]:
 
 
 def run(options: argparse.Namespace) -> int:
-    from orchestrator.joining import record
-    from orchestrator.joining.errors import JoinError
-    from orchestrator.joining.process import joined_message
-    from orchestrator.joining.process import run_joined_node as run_node
+    from orchestrator.daemon.joining import membership_file
+    from orchestrator.daemon.joining.errors import JoinError
+    from orchestrator.daemon.joining.process import joined_message
+    from orchestrator.daemon.joining.process import run_joined_node as run_node
 
     data_dir: Path = options.data_dir.expanduser().absolute()
     running = datadir.read_record(data_dir)
@@ -112,7 +112,7 @@ def run(options: argparse.Namespace) -> int:
         raise CommandError(f"podium join: Podium runs in {data_dir} · {running.url}; `{stop_command}` stops it")
     if (data_dir / "store").exists():
         raise CommandError(f"podium join: {data_dir} has a cluster of its own; choose another with --data-dir")
-    stored_membership = record.read_membership(data_dir)
+    stored_membership = membership_file.read_membership(data_dir)
     try:
         if stored_membership is None or options.token:
             join_with_token(options, data_dir)
@@ -122,7 +122,7 @@ def run(options: argparse.Namespace) -> int:
                 if options.server
                 else stored_membership
             )
-            record.write_membership(
+            membership_file.write_membership(
                 data_dir,
                 reload_node_settings(stored_membership, options, data_dir) if options.config else stored_membership,
             )
@@ -131,8 +131,8 @@ def run(options: argparse.Namespace) -> int:
     if not options.detach:
         return run_node(data_dir)
     began = time.monotonic()
-    daemon = launch_daemon("podium join", data_dir, ["orchestrator.joining", "--data-dir", str(data_dir)])
-    membership = record.read_membership(data_dir)
+    daemon = launch_daemon("podium join", data_dir, ["orchestrator.daemon.joining", "--data-dir", str(data_dir)])
+    membership = membership_file.read_membership(data_dir)
     assert membership is not None, "it has just started"
     print(joined_message(daemon, membership.name, time.monotonic() - began))
     return 0
@@ -140,7 +140,7 @@ def run(options: argparse.Namespace) -> int:
 
 def replace_server_urls(membership: Membership, urls: Sequence[str], data_dir: Path) -> Membership:
     """The node's join state with ``urls`` as its API servers. Raises ``JoinError`` if it knew none of them."""
-    from orchestrator.joining.errors import JoinError
+    from orchestrator.daemon.joining.errors import JoinError
 
     if not {membership.url, *membership.others}.intersection(urls):
         raise JoinError(
@@ -158,8 +158,8 @@ def reload_node_settings(membership: Membership, options: argparse.Namespace, da
 
 def join_with_token(options: argparse.Namespace, data_dir: Path) -> None:
     """Join with a token. Raises ``JoinError``."""
-    from orchestrator.joining.bootstrap import join_cluster
-    from orchestrator.joining.discovery import discover_first
+    from orchestrator.daemon.joining.bootstrap import join_cluster
+    from orchestrator.daemon.joining.discovery import discover_first
 
     if not (options.server and options.token and options.ca_hash):
         raise CommandError(
@@ -191,9 +191,9 @@ def load_node_config(options: argparse.Namespace, data_dir: Path) -> ClusterConf
 
 
 def build_membership(options: argparse.Namespace, data_dir: Path, url: str, cluster: Any) -> Membership:
-    from orchestrator.composition.node_settings import load_node_settings
-    from orchestrator.joining.record import Membership
-    from orchestrator.kubelet.node import merge_taints
+    from orchestrator.cluster.nodes.node_settings import load_node_settings
+    from orchestrator.daemon.joining.membership_file import Membership
+    from orchestrator.kubelet.node.objects import merge_taints
 
     config = load_node_config(options, data_dir)
     name = options.node_name or socket.gethostname().lower()

@@ -6,19 +6,20 @@ import time
 from pathlib import Path
 from typing import Any
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.connection import ApiConnection, ApiError
-from orchestrator.cli.terminal import CommandError, format_duration
 from orchestrator.daemon.datadir import DaemonRecord
-from orchestrator.joining import record
-from orchestrator.joining.renewal import renewal_time
+from orchestrator.daemon.joining import membership_file
+from orchestrator.daemon.joining.renewal import renewal_time
+from orchestrator.daemon.progress import format_duration
 
 Object = dict[str, Any]
 TIMEOUT_SECONDS = 5.0
 
 
-def fetch_node_status(data_dir: Path, running: DaemonRecord, membership: record.Membership) -> Object:
+def fetch_node_status(data_dir: Path, running: DaemonRecord, membership: membership_file.Membership) -> Object:
     """The state of the node as the API server sees it, in the form of ``-o json``."""
-    access = record.load_node_access(data_dir, membership)
+    access = membership_file.load_node_access(data_dir, membership)
     status: Object = {
         "node": membership.name,
         "server": membership.url,
@@ -54,7 +55,9 @@ def format_status_line(status: Object, now: float) -> str:
     )
 
 
-def print_node_status(data_dir: Path, running: DaemonRecord, membership: record.Membership, *, json: bool) -> int:
+def print_node_status(
+    data_dir: Path, running: DaemonRecord, membership: membership_file.Membership, *, json: bool
+) -> int:
     """Print the node's status. Returns the exit code: 1 if the server does not respond or refuses the node."""
     status = fetch_node_status(data_dir, running, membership)
     if json:

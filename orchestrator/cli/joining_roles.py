@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.client.joining import JOINING_GROUP
+from orchestrator.client.nodes.joining import JOINING_GROUP
 
 Object = dict[str, Any]
 RBAC = "rbac.authorization.k8s.io"

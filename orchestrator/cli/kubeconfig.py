@@ -9,8 +9,8 @@ from typing import Any
 
 import yaml
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
-from orchestrator.cli.terminal import CommandError
 from orchestrator.daemon import datadir
 
 NAMED_SECTIONS = ("clusters", "users", "contexts")

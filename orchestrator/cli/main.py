@@ -9,7 +9,7 @@ import sys
 from collections.abc import Sequence
 
 from orchestrator.cli.commands import COMMANDS, VERBS, Command
-from orchestrator.cli.terminal import CommandError, print_error
+from orchestrator.cli.errors import CommandError, print_error
 
 
 def index_commands() -> dict[str, Command]:

@@ -13,11 +13,11 @@ from dataclasses import replace
 from pathlib import Path
 
 from orchestrator.cli.background import start_detached_daemon
-from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.errors import CommandError
 from orchestrator.client.kubeconfig import SERVERS_EXTENSION
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.host.ports import free_ports
 from orchestrator.daemon import datadir
-from orchestrator.daemon.config import ClusterConfig
-from orchestrator.daemon.ports import free_ports
 
 FOUNDERS_FILE = "members.json"
 JOIN_FILE = "join.json"
@@ -80,7 +80,7 @@ def _load_or_create_founders(data_dir: Path, count: int) -> dict[int, str]:
 
 def create_member_directory(data_dir: Path, number: int, address: str, now: float) -> Path:
     """Create the directory of a new control plane member, with its keys and the addresses of all members."""
-    from orchestrator.composition.pki import copy_shared_keys
+    from orchestrator.cluster.keys import copy_shared_keys
 
     members = {
         int(other): member_address
@@ -115,7 +115,7 @@ def load_joining_config(config: ClusterConfig, directory: Path) -> ClusterConfig
 
 def start_all_members(configs: list[ClusterConfig], data_dir: Path) -> list[datadir.DaemonRecord]:
     """Start all members that do not run, at the same time: none of them serves requests before a majority runs."""
-    from orchestrator.composition.pki import copy_shared_keys
+    from orchestrator.cluster.keys import copy_shared_keys
 
     for config in configs:
         assert config.data_dir is not None

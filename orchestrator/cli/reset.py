@@ -7,8 +7,8 @@ import asyncio
 from pathlib import Path
 
 from orchestrator.cli import last_start, members
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
-from orchestrator.cli.terminal import CommandError
 from orchestrator.daemon import datadir
 
 CLUSTER_FILES = (
@@ -64,7 +64,7 @@ def _ask_for_confirmation(directory: Path) -> bool:
 
 async def _delete_cluster_data(directories: list[Path], paths: list[Path]) -> int:
     """End the pods of killed daemons, then delete the files. Returns the number of removed containers."""
-    from orchestrator.composition.remains import delete_trees, find_docker_engine, remove_orphaned_pods
+    from orchestrator.cluster.cleanup import delete_trees, find_docker_engine, remove_orphaned_pods
     from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
     try:

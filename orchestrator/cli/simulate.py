@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 
-from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.errors import CommandError
 
 MAX_SEEDS = 10_000_000
 

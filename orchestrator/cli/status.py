@@ -6,9 +6,9 @@ import argparse
 import shutil
 from pathlib import Path
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.status_view import render_status
-from orchestrator.cli.terminal import CommandError
 from orchestrator.daemon import datadir
 
 STATUS_PATH = "/podium/v1/status"
@@ -33,7 +33,7 @@ def run(options: argparse.Namespace) -> int:
             raise CommandError(f"Podium is not running in {options.data_dir}; `{start}` starts it")
         if (options.data_dir / "joined").exists():
             from orchestrator.cli.joined_status import print_node_status
-            from orchestrator.joining.record import read_membership
+            from orchestrator.daemon.joining.membership_file import read_membership
 
             membership = read_membership(options.data_dir)
             assert membership is not None, "a node that runs has written it"

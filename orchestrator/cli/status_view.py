@@ -6,7 +6,7 @@ import textwrap
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
-from orchestrator.cli.terminal import format_duration
+from orchestrator.daemon.progress import format_duration
 
 Object = dict[str, Any]
 HEALTHY, DEGRADED, DOWN = "●", "◐", "○"

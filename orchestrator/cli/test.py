@@ -15,10 +15,10 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.errors import CommandError
 
 if TYPE_CHECKING:
-    from orchestrator.composition.entrance import EarlyListener
+    from orchestrator.cluster.early_listener import EarlyListener
     from orchestrator.kubelet.runtime.behaviour import Rule
     from orchestrator.testing.companion import BackgroundCluster
 
@@ -70,8 +70,8 @@ def read_rules(path: Path) -> list[Rule]:
     """The rules for simulated containers in a file. Other settings of a daemon in it have no effect."""
     import yaml
 
-    from orchestrator.daemon.config import settings
-    from orchestrator.daemon.errors import ConfigError
+    from orchestrator.cluster.config import settings
+    from orchestrator.cluster.errors import ConfigError
     from orchestrator.kubelet.runtime.behaviour import read_rule
 
     try:
@@ -89,9 +89,9 @@ def read_rules(path: Path) -> list[Rule]:
 
 
 def _run_with_cluster(folder: Path, options: argparse.Namespace) -> int:
-    from orchestrator.composition.entrance import open_early_listener
+    from orchestrator.cluster.early_listener import open_early_listener
     from orchestrator.testing.envtest.assets import write_assets
-    from orchestrator.testing.envtest.nursery import run_fork_server
+    from orchestrator.testing.envtest.fork_server import run_fork_server
 
     listener = open_early_listener(folder)
     kubeconfig = folder / "kubeconfig"

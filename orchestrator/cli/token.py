@@ -17,14 +17,14 @@ from typing import Any
 import msgspec
 
 from orchestrator.apimachinery.timestamps import parse_time, rfc3339
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.joining_roles import build_joining_rbac_objects
 from orchestrator.cli.remote import session
 from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.durations import parse_duration_argument
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.show.table import format_table
-from orchestrator.cli.terminal import CommandError, format_duration
-from orchestrator.client.joining import (
+from orchestrator.client.nodes.joining import (
     CLUSTER_INFO_PATH,
     JOINING_GROUP,
     TOKEN_PATTERN,
@@ -32,6 +32,7 @@ from orchestrator.client.joining import (
     compute_ca_hash,
     decode_secret_data,
 )
+from orchestrator.daemon.progress import format_duration
 
 Object = dict[str, Any]
 ALPHABET = string.ascii_lowercase + string.digits

@@ -7,7 +7,7 @@ import os
 import webbrowser
 from pathlib import Path
 
-from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.errors import CommandError
 
 LINKS_PATH = "/podium/v1/links"
 DISPLAY_VARIABLES = ("BROWSER", "DISPLAY", "WAYLAND_DISPLAY")

@@ -13,10 +13,9 @@ from typing import Any
 
 from orchestrator.cli import last_start
 from orchestrator.cli.background import start_detached_daemon
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_kubeconfig_export, format_podium_command
-from orchestrator.cli.terminal import CommandError, format_duration
-from orchestrator.daemon import datadir
-from orchestrator.daemon.config import (
+from orchestrator.cluster.config import (
     DEFAULT_PORT,
     RUNTIMES,
     ClusterConfig,
@@ -26,9 +25,11 @@ from orchestrator.daemon.config import (
     parse_tls_names,
     placement,
 )
-from orchestrator.daemon.errors import ConfigError
-from orchestrator.daemon.privileges import may_change_network
-from orchestrator.store.archive.keeping import ArchiveRetention
+from orchestrator.cluster.errors import ConfigError
+from orchestrator.cluster.host.privileges import may_change_network
+from orchestrator.daemon import datadir
+from orchestrator.daemon.progress import format_duration
+from orchestrator.store.archive.retention import ArchiveRetention
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -166,7 +167,7 @@ def find_foreign_nodes(config: ClusterConfig) -> list[str]:
 
     They are not an error, because joined machines may share the configuration file.
     """
-    from orchestrator.composition.membership import list_node_names
+    from orchestrator.cluster.membership import list_node_names
 
     return sorted(config.kubelet["nodes"].keys() - set(list_node_names(config)))
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Awaitable
 from typing import TypeVar
 
-from actors import AskCycle, AskTimeout, Down, MailboxFull, Ref, Refused, current
+from actors import AskCycle, AskTimeout, Down, MailboxFull, Ref, Refused
+from actors._core import current
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import decode_part
 from orchestrator.client.coalescer import BatchCoalescer

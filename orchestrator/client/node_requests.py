@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from orchestrator.client.node import OpenAttach, OpenExec, OpenLog, OpenPort
-from orchestrator.client.node_images import ListImages, LoadImages, RemoveImage
-from orchestrator.client.node_usage import NodeStats, PodStats
+from orchestrator.client.nodes.images import ListImages, LoadImages, RemoveImage
+from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, OpenPort
+from orchestrator.client.nodes.usage import NodeStats, PodStats
 
 NodeRequest = PodStats | NodeStats | OpenLog | OpenExec | OpenAttach | OpenPort | ListImages | LoadImages | RemoveImage

@@ -1,6 +1,6 @@
 """The controllers of kube-controller-manager: each drives one kind of object to the state that its spec describes.
 
-``registry.CONTROLLERS`` lists them all; ``orchestrator/composition`` starts each as a supervised actor with its own
+``registry.CONTROLLERS`` lists them all; ``orchestrator/cluster`` starts each as a supervised actor with its own
 ServiceAccount. They read informer caches and write through ``client``, and never import the API server, the store or
 another component. How to add one: docs/controllers.md.
 
@@ -21,7 +21,7 @@ A controller's module has the name of its kind. Its docstring states the invaria
 ``*_plan`` module next to it holds the decisions as pure functions. Next on the path of a request: ``scheduler``.
 """
 
-from orchestrator.controllers.machinery.actions import Apply, Delete, Emit, RequeueAfter, RequeueAt, SetStatus
-from orchestrator.controllers.machinery.controller import Controller
+from orchestrator.controllers.framework.actions import Apply, Delete, Emit, RequeueAfter, RequeueAt, SetStatus
+from orchestrator.controllers.framework.controller import Controller
 
 __all__ = ["Apply", "Controller", "Delete", "Emit", "RequeueAfter", "RequeueAt", "SetStatus"]

@@ -10,7 +10,7 @@ import msgspec
 from orchestrator.client.protocol import Identity
 
 if TYPE_CHECKING:
-    from orchestrator.controllers.machinery.controller import Controller
+    from orchestrator.controllers.framework.controller import Controller
 
 
 class ControllerEntry(msgspec.Struct, frozen=True):
@@ -19,7 +19,7 @@ class ControllerEntry(msgspec.Struct, frozen=True):
     """``module:Class`` within this package. Imported when the controller starts, after the API server."""
     account: str
     options: tuple[str, ...] = ()
-    """Constructor arguments that ``orchestrator/composition/components.py`` supplies."""
+    """Constructor arguments that ``orchestrator/cluster/components.py`` supplies."""
 
     @property
     def controller(self) -> type[Controller]:
@@ -42,7 +42,7 @@ CONTROLLERS: list[ControllerEntry] = [
     ),
     ControllerEntry(
         "customresourcedefinition",
-        "machinery.crd:Definitions",
+        "api.crd:Definitions",
         "custom-resource-definition-controller",
     ),
     ControllerEntry(
@@ -61,17 +61,15 @@ CONTROLLERS: list[ControllerEntry] = [
     ControllerEntry(
         "podcertificaterequest-cleaner", "accounts.expiry:PodCertificateRequests", "podcertificaterequestcleaner"
     ),
-    ControllerEntry(
-        "apiservice-registration", "machinery.api_services:ApiServices", "apiservice-registration-controller"
-    ),
+    ControllerEntry("apiservice-registration", "api.api_services:ApiServices", "apiservice-registration-controller"),
     ControllerEntry(
         "validatingadmissionpolicy-status",
-        "machinery.policy_types:PolicyTypes",
+        "api.policy_types:PolicyTypes",
         "validatingadmissionpolicy-status-controller",
     ),
     ControllerEntry(
         "storage-version-migrator",
-        "machinery.storage_migration:StorageMigrations",
+        "api.storage_migration:StorageMigrations",
         "storage-version-migrator-controller",
     ),
     ControllerEntry("deployment", "workloads.deployment:Deployments", "deployment-controller"),
@@ -104,7 +102,7 @@ CONTROLLERS: list[ControllerEntry] = [
         ("pool", "on_loopback", "first_port"),
     ),
     ControllerEntry("endpoints", "services.endpoints:EndpointsWriter", "endpoint-controller"),
-    ControllerEntry("garbage-collector", "machinery.garbage:GarbageCollector", "generic-garbage-collector"),
+    ControllerEntry("garbage-collector", "api.garbage_collector:GarbageCollector", "generic-garbage-collector"),
     ControllerEntry("node-ipam", "nodes.pod_ranges:PodRanges", "node-controller", ("second_pool",)),
     ControllerEntry("node-lifecycle", "nodes.lifecycle:NodeLifecycle", "node-controller"),
     ControllerEntry("taint-eviction", "nodes.taint_eviction:TaintEviction", "node-controller"),

@@ -8,7 +8,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
-from orchestrator.cli.terminal import format_duration
+from orchestrator.daemon.progress import format_duration
 
 
 def default_data_dir() -> Path:

@@ -24,8 +24,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.apimachinery.addresses import format_url_host
-from orchestrator.cli.terminal import ProgressPrinter
-from orchestrator.daemon.config import ClusterConfig, document, settings
+from orchestrator.cluster.config import ClusterConfig, document, settings
+from orchestrator.cluster.errors import ConfigError, StartError
+from orchestrator.cluster.host.loop import new_loop
+from orchestrator.cluster.host.ports import free_port, open_listener
+from orchestrator.cluster.host.privileges import may_change_network
+from orchestrator.cluster.network.service_range import assign_service_range
 from orchestrator.daemon.datadir import (
     STOPPING,
     DaemonRecord,
@@ -34,18 +38,14 @@ from orchestrator.daemon.datadir import (
     record_path,
     write_record,
 )
-from orchestrator.daemon.errors import ConfigError, StartError
-from orchestrator.daemon.log_lines import BestEffortLogger
-from orchestrator.daemon.loop import new_loop
-from orchestrator.daemon.ports import free_port, open_listener
-from orchestrator.daemon.privileges import may_change_network
-from orchestrator.daemon.service_range import assign_service_range
-from orchestrator.memory.policy import DEDICATED
+from orchestrator.daemon.logger import BestEffortLogger
+from orchestrator.daemon.memory.policy import DEDICATED
+from orchestrator.daemon.progress import ProgressPrinter
 from orchestrator.version import __version__
 
 if TYPE_CHECKING:
-    from orchestrator.composition.cluster import ClusterRuntime
-    from orchestrator.composition.stopping import PodStopOptions
+    from orchestrator.cluster.nodes.stopping import PodStopOptions
+    from orchestrator.cluster.runtime import ClusterRuntime
 
 GRACE_SECONDS = 600.0
 """The most time that pods get to end. ``podium down`` has a lower limit of its own."""
@@ -64,7 +64,7 @@ def run_daemon(
     start_time = time.monotonic()
     tune_process()
     configure_logging()
-    from orchestrator.composition.pki import create_keys_in_subprocess
+    from orchestrator.cluster.keys import create_keys_in_subprocess
 
     try:
         config = assign_service_range(_prepare_dir_and_port(config))
@@ -108,7 +108,7 @@ def _choose_cluster_class(config: ClusterConfig) -> type[ClusterRuntime]:
         from orchestrator.embedding.daemon import FaultyDaemon
 
         return FaultyDaemon
-    from orchestrator.composition.cluster import ClusterRuntime as Plain
+    from orchestrator.cluster.runtime import ClusterRuntime as Plain
 
     return Plain
 
@@ -121,7 +121,7 @@ async def serve_cluster(
     on_started: Callable[[], None] = lambda: None,
 ) -> None:
     """Run one daemon. ``wait_for_keys`` waits for the keys that a child process creates. Raises StartError."""
-    from orchestrator.composition.pki import load_or_create_pki
+    from orchestrator.cluster.keys import load_or_create_pki
 
     stopped: asyncio.Future[int] = asyncio.get_running_loop().create_future()
     handle_signals(partial(record_stop_signal, stopped))
@@ -139,9 +139,9 @@ async def serve_cluster(
     except Exception as error:
         raise StartError(explain_start_failure(error, directory)) from error
     try:
-        from orchestrator.composition.specs import build_component_spec
-        from orchestrator.controllers.machinery.standalone import iter_installed_controllers
-        from orchestrator.memory.housekeeper import MemoryHousekeeper
+        from orchestrator.cluster.specs import build_component_spec
+        from orchestrator.controllers.framework.standalone import iter_installed_controllers
+        from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
 
         for name, controller in iter_installed_controllers():
             await cluster.run(controller, name)

@@ -13,9 +13,9 @@ replicated control plane.
 Called by applications, by tests and by ``orchestrator.testing``; may import every other package.
 """
 
-from orchestrator.embedding.clock import VirtualClock
 from orchestrator.embedding.cluster import Cluster
 from orchestrator.embedding.fields import Fields
 from orchestrator.embedding.unmet import Unmet
+from orchestrator.embedding.virtual_time.clock import VirtualClock
 
 __all__ = ["Cluster", "Fields", "Unmet", "VirtualClock"]

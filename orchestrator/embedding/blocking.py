@@ -9,16 +9,16 @@ from collections.abc import Callable, Coroutine, Iterator
 from types import TracebackType
 from typing import Any, TypeVar
 
-from orchestrator.daemon.loop import new_loop
-from orchestrator.embedding.asked import LoggedRequest
+from orchestrator.cluster.host.loop import new_loop
 from orchestrator.embedding.fields import Fields
 from orchestrator.embedding.goal import Goal
-from orchestrator.embedding.guest import Guest
-from orchestrator.embedding.injection import Faults
+from orchestrator.embedding.injection.fault_delegation import make_blocking
+from orchestrator.embedding.injection.injector import Faults
 from orchestrator.embedding.manifests import Manifest
 from orchestrator.embedding.remote import CrossLoopProxy
-from orchestrator.embedding.short_names import make_blocking
+from orchestrator.embedding.request_log import LoggedRequest
 from orchestrator.embedding.verbs import ClusterVerbs
+from orchestrator.embedding.virtual_time.guest import Guest
 from orchestrator.embedding.watching import WatchEvent
 from orchestrator.embedding.webhooks import WebhookServing
 from orchestrator.kubelet.runtime.behaviour import Rule

@@ -26,32 +26,32 @@ from orchestrator.apiserver.reads.past import PastStoreClient
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES, SERVICEACCOUNTS
 from orchestrator.client.mailbox import MailboxTransport
-from orchestrator.composition.entrance import EarlyListener
-from orchestrator.composition.identities import ADMIN_IDENTITY
-from orchestrator.composition.membership import list_node_names
-from orchestrator.daemon.config import ClusterConfig
-from orchestrator.daemon.config import scheduler as read_scheduler
-from orchestrator.daemon.errors import ConfigError
-from orchestrator.embedding import door
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.config import scheduler as read_scheduler
+from orchestrator.cluster.early_listener import EarlyListener
+from orchestrator.cluster.errors import ConfigError
+from orchestrator.cluster.host.gc_thresholds import EMBEDDED
+from orchestrator.cluster.identities import ADMIN_IDENTITY
+from orchestrator.cluster.membership import list_node_names
+from orchestrator.embedding import https_setup
 from orchestrator.embedding.blocking import BlockingCluster
-from orchestrator.embedding.clock import VirtualClock, running_loop
 from orchestrator.embedding.errors import NotDeterministic
 from orchestrator.embedding.goal import find_condition
 from orchestrator.embedding.members import Membership
-from orchestrator.embedding.passing import TimeAdvancingTransport
 from orchestrator.embedding.verbs import ClusterVerbs
+from orchestrator.embedding.virtual_time.clock import VirtualClock, running_loop
+from orchestrator.embedding.virtual_time.time_passing import TimeAdvancingTransport
+from orchestrator.kubelet.node.skewed_clock import SkewedClock
 from orchestrator.kubelet.runtime.runtime import MachineInfo
 from orchestrator.kubelet.runtime.simulated import DEFAULT_MACHINE
-from orchestrator.kubelet.skewed_clock import SkewedClock
-from orchestrator.memory.policy import EMBEDDED
-from orchestrator.store.archive.keeping import ArchiveRetention
-from orchestrator.store.retention import COMPACT_MAX_SECONDS, Retention
+from orchestrator.store.archive.retention import ArchiveRetention
+from orchestrator.store.mvcc.retention import COMPACT_MAX_SECONDS, Retention
 
 if TYPE_CHECKING:
+    from orchestrator.embedding.forks.forking import PodsByWorkload
+    from orchestrator.embedding.forks.recorded import Skipped
     from orchestrator.kubelet.runtime.behaviour import Rule
     from orchestrator.scheduler.configuration import SchedulerConfiguration
-    from orchestrator.testing.forking import PodsByWorkload
-    from orchestrator.testing.recorded import Skipped
 
 VIRTUAL_TIME_RETENTION = Retention(check_seconds=COMPACT_MAX_SECONDS)
 """The store's retention settings in virtual time. Checks are rare, because the virtual clock stops at each timer."""
@@ -102,7 +102,9 @@ class Cluster(ClusterVerbs):
     ) -> None:
         seat = seat or Membership()
         reserved_listener = serve if isinstance(serve, EarlyListener) else None
-        listener = reserved_listener.listener if reserved_listener else door.listen_on_loopback() if serve else None
+        listener = (
+            reserved_listener.listener if reserved_listener else https_setup.listen_on_loopback() if serve else None
+        )
         config = ClusterConfig(
             data_dir=Path(data_dir) if data_dir is not None else None,
             listen=listener.getsockname() if listener else None,
@@ -122,7 +124,9 @@ class Cluster(ClusterVerbs):
             clock=self._injected_clock,
             seed=_resolve_seed(seed, loop),
             tap=tap,
-            pki=door.prepare_pki(config, reserved_listener.folder if reserved_listener else None) if serve else None,
+            pki=https_setup.prepare_pki(config, reserved_listener.folder if reserved_listener else None)
+            if serve
+            else None,
             machine=_build_machine(cpu, memory),
             peering=seat.peering,
             disk=seat.disk,
@@ -152,7 +156,7 @@ class Cluster(ClusterVerbs):
             yield copy
 
     async def copier(self, at: int | str, *, serve: bool) -> Callable[[], Fork]:
-        from orchestrator.testing.forking import decode_store_objects
+        from orchestrator.embedding.forks.forking import decode_store_objects
 
         if not str(at).isdecimal():
             raise ValueError(f"at: expected a revision, such as a resourceVersion, found {at!r}")
@@ -228,7 +232,7 @@ class Fork(Cluster):
         """The pods of each workload when this copy of a cluster started."""
 
     async def __aenter__(self) -> Fork:
-        from orchestrator.testing.forking import read_workload_pods, restore_in_place
+        from orchestrator.embedding.forks.forking import read_workload_pods, restore_in_place
 
         await super().__aenter__()
         try:
@@ -242,7 +246,7 @@ class Fork(Cluster):
 
     async def changes(self, within: float = 600.0) -> list[str]:
         """Let the copy settle, and say what became of the pods of each workload. Raises ``Unmet``."""
-        from orchestrator.testing.forking import describe_changes, read_workload_pods, wait_for_evictions
+        from orchestrator.embedding.forks.forking import describe_changes, read_workload_pods, wait_for_evictions
 
         await wait_for_evictions(self, within)
         await self.settle(timeout=within)

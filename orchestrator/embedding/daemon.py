@@ -8,14 +8,14 @@ from typing import Any
 
 from aiohttp import web
 
-from orchestrator.apiserver.http.door import HttpServer
 from orchestrator.apiserver.http.routing import Exchange, Handler
+from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.client.protocol import ApiRequest, Response
 from orchestrator.embedding.errors import TimeIsReal
-from orchestrator.embedding.faulty import FaultyCluster
-from orchestrator.embedding.injection import Faults
-from orchestrator.embedding.served_door import EmbeddedServer
-from orchestrator.embedding.switches import ClusterControlRoutes
+from orchestrator.embedding.https_server import EmbeddedServer
+from orchestrator.embedding.injection.control_routes import ClusterControlRoutes
+from orchestrator.embedding.injection.faulty_cluster import FaultyCluster
+from orchestrator.embedding.injection.injector import Faults
 
 
 class DaemonServer(EmbeddedServer):

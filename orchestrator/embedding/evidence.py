@@ -12,7 +12,7 @@ from orchestrator.apimachinery.selectors import from_label_selector
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import NODES, PODS, Kind
-from orchestrator.embedding.reference import kind_of_object
+from orchestrator.embedding.kind_names import kind_of_object
 from orchestrator.embedding.unmet import Evidence, unready_pods
 from orchestrator.store.protocol import CauseStep, Get, GetCauses, StoreRequest, Value
 

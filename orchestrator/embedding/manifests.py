@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from orchestrator.api import yamltext
+from orchestrator.api.codec import yamltext
 from orchestrator.apimachinery.encoded import Object
 
 SUFFIXES = (".yaml", ".yml", ".json")

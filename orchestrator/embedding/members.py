@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from orchestrator.composition.membership import PeerTransportConfig
-from orchestrator.embedding.disk import SimulatedDisk
+from orchestrator.cluster.membership import PeerTransportConfig
+from orchestrator.embedding.injection.disk import SimulatedDisk
 
 
 @dataclass(frozen=True)

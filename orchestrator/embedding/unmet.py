@@ -7,10 +7,10 @@ from collections.abc import Sequence
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.composition.identities import ADMIN_IDENTITY
-from orchestrator.embedding.fitting import explain_unschedulable
+from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.embedding.goal import find_condition
-from orchestrator.embedding.reference import title_of_key
+from orchestrator.embedding.kind_names import title_of_key
+from orchestrator.embedding.unschedulable import explain_unschedulable
 from orchestrator.store.protocol import CauseStep
 
 MAX_LISTED_PODS = 3

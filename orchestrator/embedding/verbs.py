@@ -18,25 +18,25 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, LEASES, Kind
 from orchestrator.client.reflector import WatchQuery
-from orchestrator.composition.identities import ADMIN_IDENTITY
-from orchestrator.embedding import reference, watching
-from orchestrator.embedding.asked import LoggedRequest
-from orchestrator.embedding.clock import VirtualClock, running_loop
-from orchestrator.embedding.door import set_kubeconfig_namespace
+from orchestrator.cluster.identities import ADMIN_IDENTITY
+from orchestrator.embedding import kind_names, watching
 from orchestrator.embedding.errors import NotServed, TimeIsReal
 from orchestrator.embedding.evidence import gather_evidence
-from orchestrator.embedding.faulty import FaultyCluster
 from orchestrator.embedding.fields import Fields, wrap_as_fields
 from orchestrator.embedding.goal import Goal, describe_goal, goal_predicate
-from orchestrator.embedding.guest import Guest
-from orchestrator.embedding.injection import Faults
+from orchestrator.embedding.https_server import EmbeddedServer
+from orchestrator.embedding.https_setup import set_kubeconfig_namespace
+from orchestrator.embedding.injection.control_routes import ClusterControlRoutes
+from orchestrator.embedding.injection.fault_delegation import delegate_to_faults
+from orchestrator.embedding.injection.faulty_cluster import FaultyCluster
+from orchestrator.embedding.injection.injector import Faults
+from orchestrator.embedding.kind_names import UnknownKind
 from orchestrator.embedding.manifests import Manifest, ManifestError, load_objects
-from orchestrator.embedding.patience import WaitExtension
-from orchestrator.embedding.reference import UnknownKind
-from orchestrator.embedding.served_door import EmbeddedServer
-from orchestrator.embedding.short_names import delegate_to_faults
-from orchestrator.embedding.switches import ClusterControlRoutes
+from orchestrator.embedding.request_log import LoggedRequest
 from orchestrator.embedding.unmet import Evidence, Unmet
+from orchestrator.embedding.virtual_time.clock import VirtualClock, running_loop
+from orchestrator.embedding.virtual_time.guest import Guest
+from orchestrator.embedding.virtual_time.wait_extension import WaitExtension
 from orchestrator.embedding.watching import WatchEvent
 from orchestrator.embedding.webhooks import WebhookServing
 from orchestrator.store.protocol import Range
@@ -108,7 +108,7 @@ class ClusterVerbs(FaultyCluster):
         return [await self._apply_object(obj, namespace or self.namespace) for obj in documents]
 
     async def _apply_object(self, obj: Object, namespace: str) -> Fields:
-        kind = reference.kind_of_object(obj) or await self._find_custom_kind(obj["kind"].lower(), obj["apiVersion"])
+        kind = kind_names.kind_of_object(obj) or await self._find_custom_kind(obj["kind"].lower(), obj["apiVersion"])
         if kind.namespaced:
             obj = {**obj, "metadata": {"namespace": namespace, **obj["metadata"]}}
         clock = self.system.clock
@@ -144,7 +144,7 @@ class ClusterVerbs(FaultyCluster):
 
         "" if nothing is wrong. With ``chain`` the other lines follow: the writes that led to the state.
         """
-        from orchestrator.embedding.reasons import causal_chain_lines, find_reason
+        from orchestrator.embedding.diagnosis import causal_chain_lines, find_reason
 
         kind, name = await self._resolve_kind_and_name(what, name)
         scope = (namespace or self.namespace) if kind.namespaced else ""
@@ -217,7 +217,7 @@ class ClusterVerbs(FaultyCluster):
                     continue
                 await clock.sleep(min(max(first_pause, POLL_SHARE * (now - start_time)), POLL_SECONDS))
             evidence = await gather_evidence(self.client, self.store, kind, obj)
-        raise Unmet(reference.object_title(kind, name), describe_goal(goal), timeout, evidence, self.replay)
+        raise Unmet(kind_names.object_title(kind, name), describe_goal(goal), timeout, evidence, self.replay)
 
     async def _poll_object(self, kind: Kind, name: str, namespace: str) -> Fields | None:
         try:
@@ -259,12 +259,12 @@ class ClusterVerbs(FaultyCluster):
 
     async def kind(self, word: str) -> Kind:
         """The built-in or custom kind that ``word`` names. Raises ``UnknownKind``."""
-        return reference.find_builtin_kind(word) or await self._find_custom_kind(word.lower())
+        return kind_names.find_builtin_kind(word) or await self._find_custom_kind(word.lower())
 
     async def _find_custom_kind(self, word: str, api_version: str = "") -> Kind:
         definitions = (await self.client.list(CUSTOMRESOURCEDEFINITIONS)).objects()
         group, _, version = api_version.partition("/")
-        kind = reference.custom_kinds_by_name(definitions).get(f"{word}.{group}" if group else word)
+        kind = kind_names.custom_kinds_by_name(definitions).get(f"{word}.{group}" if group else word)
         if kind is None:
             raise UnknownKind(f"{word} of {api_version}" if api_version else word)
         return msgspec.structs.replace(kind, version=version) if version else kind

@@ -11,9 +11,9 @@ import weakref
 from pathlib import Path
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.certs import make_ca, make_serving_cert
-from orchestrator.daemon.ports import free_port
-from orchestrator.embedding.door import HOST, RAM_DIRECTORIES, first_writable
+from orchestrator.cluster.host.ports import free_port
+from orchestrator.embedding.https_setup import HOST, RAM_DIRECTORIES, first_writable
+from orchestrator.pki.certificates import make_ca, make_serving_cert
 
 
 class WebhookServing:

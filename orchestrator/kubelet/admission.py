@@ -6,10 +6,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from orchestrator.apimachinery.names import normalize_sysctl_name
-from orchestrator.kubelet.observed import TerminationVerdict
-from orchestrator.kubelet.phase import is_terminal
-from orchestrator.kubelet.pod import Pod
-from orchestrator.kubelet.record import PodState
+from orchestrator.kubelet.pods.observed import TerminationVerdict
+from orchestrator.kubelet.pods.pod import Pod
+from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.status.phase import is_terminal
 
 OPERATING_SYSTEM = "linux"
 WILDCARD_ADDRESSES = ("", "0.0.0.0", "::")

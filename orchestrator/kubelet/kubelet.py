@@ -23,12 +23,7 @@ from orchestrator.client.kinds import PODS
 from orchestrator.client.recorder import WARNING, EventRecorder, InvolvedObject
 from orchestrator.client.reflector import OpenWatch, Reflector, ReflectorMessage, WatchQuery
 from orchestrator.kubelet.admission import check_admission
-from orchestrator.kubelet.answers import NodeRequestHandler
-from orchestrator.kubelet.driver import PodWorker
-from orchestrator.kubelet.executor import ActionExecutor
-from orchestrator.kubelet.heartbeats import HeartbeatScheduler
-from orchestrator.kubelet.hook import HookRunner
-from orchestrator.kubelet.materials import DeviceProvider, LocalVolumeManager, VolumeManager
+from orchestrator.kubelet.eviction.pressure import pressure_rejection
 from orchestrator.kubelet.messages import (
     CheckWatch,
     Describe,
@@ -46,32 +41,37 @@ from orchestrator.kubelet.messages import (
     StopPods,
     Wake,
 )
-from orchestrator.kubelet.node import STATUS_HEARTBEATS, NodeConfig
-from orchestrator.kubelet.node_keeper import NodeReporter
-from orchestrator.kubelet.observed import TerminationVerdict
-from orchestrator.kubelet.placement import NodeFitChecker, is_new, needs_fit_check
-from orchestrator.kubelet.pod import CONFIG_MIRROR, decode_spec, decode_uid
-from orchestrator.kubelet.pressure import pressure_rejection
-from orchestrator.kubelet.prober import Prober
-from orchestrator.kubelet.probes import ProbeManager
-from orchestrator.kubelet.record import PodState
-from orchestrator.kubelet.registrations import RegistrationLimiter
-from orchestrator.kubelet.reporter import PodEventReporter
-from orchestrator.kubelet.resize import ResizeState, detect_resize, restore_resize
-from orchestrator.kubelet.resizer import Resizer
+from orchestrator.kubelet.node.heartbeats import HeartbeatScheduler
+from orchestrator.kubelet.node.objects import STATUS_HEARTBEATS, NodeConfig
+from orchestrator.kubelet.node.registrations import RegistrationLimiter
+from orchestrator.kubelet.node.reporter import NodeReporter
+from orchestrator.kubelet.node.shutdown import SHUTDOWN_REJECTION, NodeShutdown
+from orchestrator.kubelet.node_fit import NodeFitChecker, is_new, needs_fit_check
+from orchestrator.kubelet.node_requests import NodeRequestHandler
+from orchestrator.kubelet.pods.events import PodEventReporter
+from orchestrator.kubelet.pods.executor import ActionExecutor
+from orchestrator.kubelet.pods.hook import HookRunner
+from orchestrator.kubelet.pods.observed import TerminationVerdict
+from orchestrator.kubelet.pods.pod import CONFIG_MIRROR, decode_spec, decode_uid
+from orchestrator.kubelet.pods.resize import ResizeState, detect_resize, restore_resize
+from orchestrator.kubelet.pods.resizer import Resizer
+from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.pods.wake_queue import WakeQueue
+from orchestrator.kubelet.pods.worker import PodWorker
+from orchestrator.kubelet.probes.manager import ProbeManager
+from orchestrator.kubelet.probes.prober import Prober
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Runtime
-from orchestrator.kubelet.shutdown import SHUTDOWN_REJECTION, NodeShutdown
-from orchestrator.kubelet.status import HostInfo
-from orchestrator.kubelet.status_writer import StatusWriter
-from orchestrator.kubelet.wakes import WakeQueue
+from orchestrator.kubelet.status.pod_status import HostInfo
+from orchestrator.kubelet.status.writer import StatusWriter
+from orchestrator.kubelet.volumes.volume_manager import DeviceProvider, LocalVolumeManager, VolumeManager
 from orchestrator.store.protocol import Changes, Event, WatchEnded
 
 if TYPE_CHECKING:
     from orchestrator.kubelet.garbage.collector import ImageCollector
+    from orchestrator.kubelet.housekeeping import Housekeeping
     from orchestrator.kubelet.static.manifests import ManifestReader
     from orchestrator.kubelet.static.pods import StaticPodManager
-    from orchestrator.kubelet.upkeep import Housekeeping
 
 REFRESH_SECONDS = 10.0
 """Interval of ``Housekeeping``."""
@@ -256,7 +256,7 @@ class Kubelet(Reflector):
 
     def _start_housekeeping(self) -> None:
         if self._housekeeping is None:
-            from orchestrator.kubelet.upkeep import Housekeeping
+            from orchestrator.kubelet.housekeeping import Housekeeping
 
             parts = (self.context, self._runtime, self._volume_manager)
             self._housekeeping = Housekeeping(

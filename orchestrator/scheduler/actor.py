@@ -39,9 +39,9 @@ from orchestrator.client.messages import Enqueue
 from orchestrator.client.protocol import Request, Response
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecord, EventRecorder, InvolvedObject, build_event_record
 from orchestrator.client.view import Owner, View
-from orchestrator.scheduler.node_facts import is_node_unchanged, node_info_from_view
-from orchestrator.scheduler.pod_facts import is_pod_unchanged, read_pod_info
-from orchestrator.scheduler.unanswered import resolve_binding_results
+from orchestrator.scheduler.binding_recovery import resolve_binding_results
+from orchestrator.scheduler.node_info import is_node_unchanged, node_info_from_view
+from orchestrator.scheduler.pod_info import is_pod_unchanged, read_pod_info
 from orchestrator.scheduler.writes import (
     build_binding_request,
     build_condition,
@@ -216,7 +216,7 @@ class Scheduler(Actor):
     # changes from the caches
 
     def _apply_changes(self, engine: SchedulingEngine, now: float) -> None:
-        from orchestrator.scheduler.volume_facts import (
+        from orchestrator.scheduler.volumes.info import (
             read_capacity_info,
             read_claim_info,
             read_class_info,
@@ -274,7 +274,7 @@ class Scheduler(Actor):
         return self._devices.ready
 
     def _on_csi_driver_changed(self, engine: SchedulingEngine, name: str, view: View | None, now: float) -> None:
-        from orchestrator.scheduler.volume_facts import reports_capacity
+        from orchestrator.scheduler.volumes.info import reports_capacity
 
         reports = view is not None and reports_capacity(view.object)
         engine.update_storage_driver(name, reports, now)

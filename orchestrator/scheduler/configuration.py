@@ -14,9 +14,9 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.scheduler.errors import ConfigurationError
-from orchestrator.scheduler.offers import PluginLoaders, find_installed_plugins
-from orchestrator.scheduler.plugin_args import ARGS_BY_PLUGIN, PluginArgs
-from orchestrator.scheduler.plugin_points import POINTS_BY_PLUGIN, EnabledPlugins, Plugins, resolve_plugins
+from orchestrator.scheduler.profiles.installed_plugins import PluginLoaders, find_installed_plugins
+from orchestrator.scheduler.profiles.plugin_args import ARGS_BY_PLUGIN, PluginArgs
+from orchestrator.scheduler.profiles.plugin_points import POINTS_BY_PLUGIN, EnabledPlugins, Plugins, resolve_plugins
 from orchestrator.scheduler.shape import DEFAULT_SCHEDULER
 
 T = TypeVar("T")

@@ -14,7 +14,6 @@ from dataclasses import dataclass
 import numpy as np
 
 from orchestrator.scheduler.decision import Diagnosis, FilterResults, SchedulingDecision
-from orchestrator.scheduler.fractions import FloatScores, random_fractions
 from orchestrator.scheduler.framework import (
     Filter,
     FilterSession,
@@ -32,6 +31,7 @@ from orchestrator.scheduler.plugins.topology_spread import HardSpreadSession, So
 from orchestrator.scheduler.score_table import BLOCKED, ScoreTable
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
+from orchestrator.scheduler.tie_breaking import FloatScores, random_fractions
 
 MIN_GROUPED_RUN = 4
 """For runs of fewer pods, grouping the nodes costs more than it saves."""

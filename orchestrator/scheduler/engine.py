@@ -13,24 +13,24 @@ from itertools import groupby
 from typing import TYPE_CHECKING
 
 from orchestrator.scheduler.configuration import SchedulerConfiguration, default_configuration
+from orchestrator.scheduler.constraints.siblings import OwnerSelector, SiblingIndex
 from orchestrator.scheduler.cycle import MAX_RUN, SchedulingRun
 from orchestrator.scheduler.decision import Diagnosis
 from orchestrator.scheduler.framework import Profile
 from orchestrator.scheduler.hints import ChangeKind, ClusterEvent
-from orchestrator.scheduler.node_facts import NodeInfo
+from orchestrator.scheduler.node_info import NodeInfo
 from orchestrator.scheduler.outcome import Assignment, ClaimWork, CycleOutcome, UnschedulablePod, VolumeWork
 from orchestrator.scheduler.plugins.volume_binding import plan_volumes
-from orchestrator.scheduler.pod_facts import PodInfo
+from orchestrator.scheduler.pod_info import PodInfo
 from orchestrator.scheduler.preemption import DisruptionBudget, PreemptionResult, find_preemption
-from orchestrator.scheduler.profiles import build_profiles
+from orchestrator.scheduler.profiles.builder import build_profiles
 from orchestrator.scheduler.queue import QueuedPod, QueueStatistics, SchedulingQueue
 from orchestrator.scheduler.shape import DEFAULT_SCHEDULER, Shape
 from orchestrator.scheduler.shapes import ShapeCache
-from orchestrator.scheduler.siblings import OwnerSelector, SiblingIndex
 from orchestrator.scheduler.snapshot import Placed, Snapshot
-from orchestrator.scheduler.volume_bindings import VolumeBindings
-from orchestrator.scheduler.volume_facts import ClaimInfo, StorageCapacityInfo, StorageClassInfo, VolumeInfo
-from orchestrator.scheduler.volumes import VolumePlan
+from orchestrator.scheduler.volumes.bindings import VolumeBindings
+from orchestrator.scheduler.volumes.info import ClaimInfo, StorageCapacityInfo, StorageClassInfo, VolumeInfo
+from orchestrator.scheduler.volumes.state import VolumePlan
 
 if TYPE_CHECKING:
     from orchestrator.apimachinery.encoded import Object

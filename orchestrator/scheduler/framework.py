@@ -21,9 +21,9 @@ from typing import ClassVar, NamedTuple, Protocol, TypeVar
 import numpy as np
 from numpy.typing import NDArray
 
+from orchestrator.scheduler.constraints.terms import SYSTEM_SPREADING, DefaultSpreading, Labels
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import PODS, Ints, Mask, Snapshot
-from orchestrator.scheduler.terms import SYSTEM_SPREADING, DefaultSpreading, Labels
 
 T = TypeVar("T", bound=np.generic)
 

@@ -10,12 +10,18 @@ from collections.abc import Callable, Iterable, Set
 from dataclasses import dataclass
 from enum import Enum
 
-from orchestrator.scheduler.node_facts import NodeInfo
-from orchestrator.scheduler.node_selector import matches_node
+from orchestrator.scheduler.constraints.node_selector import matches_node
+from orchestrator.scheduler.constraints.taints import (
+    NO_SCHEDULE,
+    UNSCHEDULABLE,
+    Taint,
+    has_untolerated_taint,
+    is_tolerated,
+)
+from orchestrator.scheduler.constraints.terms import NamespaceLabels, PodTerm
+from orchestrator.scheduler.node_info import NodeInfo
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import PODS
-from orchestrator.scheduler.taints import NO_SCHEDULE, UNSCHEDULABLE, Taint, has_untolerated_taint, is_tolerated
-from orchestrator.scheduler.terms import NamespaceLabels, PodTerm
 
 
 class ChangeKind(Enum):

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from orchestrator.scheduler.snapshot import Placed
-from orchestrator.scheduler.volumes import VolumePlan
+from orchestrator.scheduler.volumes.state import VolumePlan
 
 if TYPE_CHECKING:
     from orchestrator.scheduler.devices.state import ClaimPlan

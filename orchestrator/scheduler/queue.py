@@ -10,9 +10,9 @@ import itertools
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from orchestrator.scheduler.constraints.terms import NamespaceLabels
 from orchestrator.scheduler.hints import ClusterEvent, event_may_help, waits_for_change
 from orchestrator.scheduler.shape import Shape
-from orchestrator.scheduler.terms import NamespaceLabels
 
 BACKOFF_FIRST_SECONDS = 1.0
 BACKOFF_MAX_SECONDS = 10.0

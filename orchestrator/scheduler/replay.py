@@ -14,16 +14,16 @@ import numpy as np
 from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.client.view import Owner, PartDecoder, View
 from orchestrator.scheduler.configuration import SchedulerConfiguration, default_configuration
+from orchestrator.scheduler.constraints.siblings import SiblingIndex
 from orchestrator.scheduler.cycle import SchedulingRun
 from orchestrator.scheduler.framework import Nodes, Profile, Scope, normalized
-from orchestrator.scheduler.node_facts import node_info_from_view
-from orchestrator.scheduler.pod_facts import read_pod_info
-from orchestrator.scheduler.profiles import build_profiles
+from orchestrator.scheduler.node_info import node_info_from_view
+from orchestrator.scheduler.pod_info import read_pod_info
+from orchestrator.scheduler.profiles.builder import build_profiles
 from orchestrator.scheduler.shape import DEFAULT_SCHEDULER, Shape
 from orchestrator.scheduler.shapes import ShapeCache
-from orchestrator.scheduler.siblings import SiblingIndex
 from orchestrator.scheduler.snapshot import Ints, Mask, Placed, Snapshot
-from orchestrator.scheduler.volume_facts import read_claim_info, read_class_info, read_volume_info, read_volume_limits
+from orchestrator.scheduler.volumes.info import read_claim_info, read_class_info, read_volume_info, read_volume_limits
 
 MAX_RANKED_NODES = 3
 """The number of best nodes whose scores are shown beside those of the chosen node."""

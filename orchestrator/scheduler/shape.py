@@ -7,11 +7,14 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.scheduler.disks import DiskUse, read_pod_disks
-from orchestrator.scheduler.node_selector import NodeTerm, PreferredNodeTerm, read_preferred_terms, read_required_terms
-from orchestrator.scheduler.requests import Amounts, pod_requests, scored_requests
-from orchestrator.scheduler.taints import Toleration, read_tolerations
-from orchestrator.scheduler.terms import (
+from orchestrator.scheduler.constraints.node_selector import (
+    NodeTerm,
+    PreferredNodeTerm,
+    read_preferred_terms,
+    read_required_terms,
+)
+from orchestrator.scheduler.constraints.taints import Toleration, read_tolerations
+from orchestrator.scheduler.constraints.terms import (
     SYSTEM_SPREADING,
     DefaultSpreading,
     Labels,
@@ -20,6 +23,8 @@ from orchestrator.scheduler.terms import (
     read_affinity_terms,
     read_spread_rules,
 )
+from orchestrator.scheduler.requests import Amounts, pod_requests, scored_requests
+from orchestrator.scheduler.volumes.disks import DiskUse, read_pod_disks
 
 DEFAULT_SCHEDULER = "default-scheduler"
 

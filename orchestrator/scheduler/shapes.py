@@ -7,11 +7,11 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.scheduler.constraints.siblings import SiblingIndex
+from orchestrator.scheduler.constraints.terms import SYSTEM_SPREADING
 from orchestrator.scheduler.framework import Profile
-from orchestrator.scheduler.pod_facts import PodInfo
+from orchestrator.scheduler.pod_info import PodInfo
 from orchestrator.scheduler.shape import DEFAULT_SCHEDULER, DeviceClaims, Shape, shape_key, shape_of
-from orchestrator.scheduler.siblings import SiblingIndex
-from orchestrator.scheduler.terms import SYSTEM_SPREADING
 
 MAX_SHAPES = 4096
 """The most shapes that are cached, about 3 KB each. The least recently used ones are dropped."""

@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING
 import numpy as np
 from numpy.typing import NDArray
 
-from orchestrator.scheduler.counters import PodClass, PodCounters
-from orchestrator.scheduler.node_facts import NodeInfo
+from orchestrator.scheduler.constraints.counters import PodClass, PodCounters
+from orchestrator.scheduler.constraints.taints import Taint
+from orchestrator.scheduler.constraints.terms import Labels
+from orchestrator.scheduler.node_info import NodeInfo
 from orchestrator.scheduler.shape import Shape
-from orchestrator.scheduler.taints import Taint
-from orchestrator.scheduler.terms import Labels
-from orchestrator.scheduler.volumes import VolumeState
+from orchestrator.scheduler.volumes.state import VolumeState
 
 if TYPE_CHECKING:
     from orchestrator.scheduler.devices.state import DeviceState

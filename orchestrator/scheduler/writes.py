@@ -13,7 +13,7 @@ from orchestrator.client.protocol import Request, ResponseDetail
 
 if TYPE_CHECKING:
     from orchestrator.scheduler.outcome import Assignment, UnschedulablePod
-    from orchestrator.scheduler.volume_facts import ClaimInfo, VolumeInfo
+    from orchestrator.scheduler.volumes.info import ClaimInfo, VolumeInfo
 
 
 def build_binding_request(assignment: Assignment) -> Request:

@@ -1,7 +1,7 @@
 """The cluster's database: a multi-version key-value store on a replicated log, served by one actor.
 
 It owns the keys, their revisions and the watches, and knows no Kubernetes kinds. The API server calls it. It imports
-``actors``, ``orchestrator.raft`` and ``orchestrator.apimachinery``. The modules in reading order:
+``actors``, ``orchestrator.store.raft`` and ``orchestrator.apimachinery``. The modules in reading order:
 
 - ``protocol``, ``store``: the messages, and the actor that answers them
 - ``proposals``, ``commands``, ``interned``, ``revision_prediction``: from a request to a command in the log

@@ -6,16 +6,16 @@ import os
 
 import msgspec
 
-from orchestrator.raft.config import Membership
-from orchestrator.raft.entry import HardState, LogPosition
 from orchestrator.store import snapshot_file
-from orchestrator.store.history import History
-from orchestrator.store.machine import StateMachine
+from orchestrator.store.log.encryption import EncryptedLog, Keyring
+from orchestrator.store.log.sqlite_log import SqliteLog
+from orchestrator.store.mvcc.history import History
+from orchestrator.store.mvcc.machine import StateMachine
+from orchestrator.store.mvcc.snapshot import SnapshotLoader, dump_snapshot
 from orchestrator.store.protocol import Value
-from orchestrator.store.replica import Replica
-from orchestrator.store.sealing import EncryptedLog, Keyring
-from orchestrator.store.snapshot import SnapshotLoader, dump_snapshot
-from orchestrator.store.sqlite_log import SqliteLog
+from orchestrator.store.raft.config import Membership
+from orchestrator.store.raft.entry import HardState, LogPosition
+from orchestrator.store.replication.replica import Replica
 
 Path = str | os.PathLike[str]
 

@@ -12,7 +12,7 @@ from orchestrator.store.commands import (
     TxnCommand,
     WriteCommand,
 )
-from orchestrator.store.compare import has_valid_operand
+from orchestrator.store.mvcc.compare import has_valid_operand
 from orchestrator.store.protocol import (
     MAX_BATCH_OPS,
     MAX_TXN_OPS,

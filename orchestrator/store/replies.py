@@ -7,9 +7,9 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from actors import Refused
-from orchestrator.store.machine import ApplyResult, CommandDenied
-from orchestrator.store.member import ProposalFailure
+from orchestrator.store.mvcc.machine import ApplyResult, CommandDenied
 from orchestrator.store.protocol import LeaseReply
+from orchestrator.store.replication.member import ProposalFailure
 
 FAILURE_MESSAGES = {
     ProposalFailure.UNKNOWN: "the leader of the store was lost over it: it may or may not have happened",

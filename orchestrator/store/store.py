@@ -15,15 +15,17 @@ import msgspec
 
 from actors import Actor, Down, Exit, Refused, Tell
 from actors.timer import Alarm
-from orchestrator.store.causes import list_recent_values, trace_causes
 from orchestrator.store.commands import CompactCommand
-from orchestrator.store.group import FromMember, MemberLost, RaftGroup
-from orchestrator.store.interned import intern_changes
-from orchestrator.store.log import StoreLog
-from orchestrator.store.machine import ApplyResult, StateMachine, refusal_code
-from orchestrator.store.member import ProposalFailure, StoreMember
-from orchestrator.store.membership import list_members
-from orchestrator.store.notices import CommitNotificationBuffer
+from orchestrator.store.log.interface import StoreLog
+from orchestrator.store.mvcc.causes import list_recent_values, trace_causes
+from orchestrator.store.mvcc.interned import intern_changes
+from orchestrator.store.mvcc.machine import ApplyResult, StateMachine, refusal_code
+from orchestrator.store.mvcc.reading import RevisionUnavailable, check_revision, read_keys, read_range
+from orchestrator.store.mvcc.recent import read_recent_changes
+from orchestrator.store.mvcc.retention import DEFAULT_RETENTION, CompactionPlanner, Retention
+from orchestrator.store.mvcc.since import read_changes_since
+from orchestrator.store.mvcc.snapshot import dump_snapshot
+from orchestrator.store.mvcc.watch import WatchRegistry, send_to_mailbox
 from orchestrator.store.proposals import Proposal, to_command
 from orchestrator.store.protocol import (
     Batch,
@@ -63,17 +65,15 @@ from orchestrator.store.protocol import (
     WatchCredit,
     WatchReply,
 )
-from orchestrator.store.reading import RevisionUnavailable, check_revision, read_keys, read_range
-from orchestrator.store.recent import read_recent_changes
-from orchestrator.store.reconfiguring import MembershipChanger
-from orchestrator.store.replica import SINGLE_MEMBER, Replica
+from orchestrator.store.replication.commit_notifications import CommitNotificationBuffer
+from orchestrator.store.replication.group import FromMember, MemberLost, RaftGroup
+from orchestrator.store.replication.member import ProposalFailure, StoreMember
+from orchestrator.store.replication.membership import list_members
+from orchestrator.store.replication.reconfiguring import MembershipChanger
+from orchestrator.store.replication.replica import SINGLE_MEMBER, Replica
+from orchestrator.store.replication.wire import MemberMessage, decode_wire, encode_wire
 from orchestrator.store.replies import await_keep_alive_reply, await_proposal_reply, future_callback
-from orchestrator.store.retention import DEFAULT_RETENTION, CompactionPlanner, Retention
-from orchestrator.store.since import read_changes_since
-from orchestrator.store.snapshot import dump_snapshot
 from orchestrator.store.snapshot_file import frame_chunks, write_snapshot_file
-from orchestrator.store.watch import WatchRegistry, send_to_mailbox
-from orchestrator.store.wire import MemberMessage, decode_wire, encode_wire
 
 MAX_WAITING = 8_192
 """The most proposals that may wait for a commit. Further ones are refused with code "busy"."""

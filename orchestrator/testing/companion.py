@@ -9,7 +9,7 @@ import threading
 from collections.abc import Callable, Mapping, MutableMapping
 from typing import TYPE_CHECKING, Any
 
-from orchestrator.composition.entrance import EarlyListener
+from orchestrator.cluster.early_listener import EarlyListener
 
 if TYPE_CHECKING:
     from orchestrator.embedding.blocking import BlockingCluster

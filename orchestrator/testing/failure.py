@@ -11,7 +11,7 @@ from orchestrator.apimachinery.encoded import Object, decode_parts
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import EVENTS, NODES, PODS
 from orchestrator.embedding.cluster import Cluster
-from orchestrator.embedding.reference import find_builtin_kind, title_of_key
+from orchestrator.embedding.kind_names import find_builtin_kind, title_of_key
 from orchestrator.embedding.unmet import Unmet, display_phase, explain_unready_pod, unready_pods
 from orchestrator.kubelet.runtime.runtime import LogOptions, RunState
 from orchestrator.store.protocol import GetRecentValues, Parts

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 import time
 
-from orchestrator.embedding.clock import VirtualClock
 from orchestrator.embedding.cluster import Cluster
-from orchestrator.embedding.pace import TimePacer
-from orchestrator.embedding.served_door import EmbeddedServer
+from orchestrator.embedding.https_server import EmbeddedServer
+from orchestrator.embedding.virtual_time.clock import VirtualClock
+from orchestrator.embedding.virtual_time.pace import TimePacer
 
 PAUSE_SECONDS = 0.01
 """Real time between two steps of virtual time. With the largest step of ``TimePacer`` that is an hour in a second."""

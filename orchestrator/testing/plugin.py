@@ -19,7 +19,7 @@ from typing import Any
 import pytest
 
 from actors.testing.seed import parse_seed
-from orchestrator.memory.policy import EMBEDDED
+from orchestrator.cluster.host.gc_thresholds import EMBEDDED
 
 VERSION = "1.37"
 """The served version of Kubernetes."""

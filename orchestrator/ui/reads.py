@@ -9,12 +9,12 @@ from aiohttp import web
 from actors import Ref
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.door_messages import ReadHistory, ReadTimeline, ServerRequest
+from orchestrator.apiserver.frontend_messages import ReadHistory, ReadTimeline, ServerRequest
 from orchestrator.client.kinds import Kind
 from orchestrator.client.protocol import ApiRequest, Identity, Options, Target
 from orchestrator.client.requests import get, list_
-from orchestrator.ui.past import encode_version, parse_object_path
-from orchestrator.why.search import CheckMissing, ReadChange, ReadObjects, ReadQuery, ReadVersions, Subject
+from orchestrator.diagnostics.search import CheckMissing, ReadChange, ReadObjects, ReadQuery, ReadVersions, Subject
+from orchestrator.ui.history import encode_version, parse_object_path
 
 REQUEST_SECONDS = 30.0
 MAX_OBJECTS = 5000

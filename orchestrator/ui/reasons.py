@@ -7,15 +7,15 @@ from functools import partial
 
 from actors import Ref
 from orchestrator.apimachinery.encoded import EncodedObject, Object
-from orchestrator.apiserver.door_messages import ServerRequest
+from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.client import kinds
 from orchestrator.client.protocol import ApiRequest, Identity, Options
 from orchestrator.client.requests import list_
-from orchestrator.ui.past import format_object_path
+from orchestrator.diagnostics.chain import ChainStep, find_cause_subject, trace_chain
+from orchestrator.diagnostics.diagnosis import explain_object
+from orchestrator.diagnostics.search import Reason, Subject, run_search_async
+from orchestrator.ui.history import format_object_path
 from orchestrator.ui.reads import REQUEST_SECONDS, perform_read
-from orchestrator.why.answer import explain_object
-from orchestrator.why.chain import ChainStep, find_cause_subject, trace_chain
-from orchestrator.why.search import Reason, Subject, run_search_async
 
 ReplayScheduling = Callable[[str, str, Mapping[str, Sequence[EncodedObject]]], Awaitable[Object]]
 """Schedules a pod again to tell filters and scores. It is passed in, as the API server may not import the scheduler."""

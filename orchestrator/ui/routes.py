@@ -9,10 +9,10 @@ import orjson
 from aiohttp import web
 
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.door_messages import MakeLink, OpenSession
+from orchestrator.apiserver.frontend_messages import MakeLink, OpenSession
 from orchestrator.apiserver.http.routing import ANY_METHOD, READ_METHODS, Access, Exchange, Route
+from orchestrator.ui.history import HISTORY, TIMELINE, serve_history, serve_timeline
 from orchestrator.ui.pages import CACHE_FOREVER, ROOT, SECURITY_HEADERS, load_static_file
-from orchestrator.ui.past import HISTORY, TIMELINE, serve_history, serve_timeline
 from orchestrator.ui.responses import json_response
 
 if TYPE_CHECKING:

@@ -14,7 +14,7 @@ import pytest
 import structlog
 
 from actors import Actor, Ask, AskTimeout, BlockingPool, Hold, Holds, Mailbox, Refused, Run, System, Tell, Watchdog
-from actors.asks import TIMEOUT
+from actors._core.asks import TIMEOUT
 from actors.blocking import Where, run
 from actors.testing import Probe
 from actors.watchdog import BEAT_SECONDS, REPORT_WINDOW_SECONDS

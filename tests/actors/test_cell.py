@@ -7,7 +7,7 @@ from itertools import product
 import pytest
 
 from actors import Actor, System
-from actors.cell import Cell, State
+from actors._core.cell import Cell, State
 from actors.exit import NORMAL, Exit
 from actors.supervision import child
 

@@ -11,7 +11,7 @@ import pytest
 ROUNDS = 50
 PROGRAM = f"""
 import resource
-from actors.heap import keep_heap
+from actors._core.heap import keep_heap
 
 keep_heap()
 frames = [bytes(1400) for _ in range(4096)]

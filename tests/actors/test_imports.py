@@ -11,13 +11,13 @@ ALLOWED = [
     [
         "actors.actor",
         "actors.context",
-        "actors.overseer",
-        "actors.remoting.elsewhere",
+        "actors._core.instances",
+        "actors.remoting.key_proxy",
         "actors.remoting.placement",
         "actors.remoting.process",
         "actors.system",
     ],
-    ["actors.cell", "actors.current", "actors.durable.claims", "actors.ref", "actors.runtime"],
+    ["actors._core.cell", "actors._core.current", "actors.durable.claims", "actors.ref", "actors._core.runtime"],
 ]
 """``actors/__init__.py`` gives the reasons."""
 

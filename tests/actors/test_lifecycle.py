@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from actors import Actor, Backoff, Down, Exit, Ref, StartFailed, System, Tell, child, temporary
-from actors.lifecycle import CANCEL_GRACE_SECONDS
+from actors._core.lifecycle import CANCEL_GRACE_SECONDS
 from actors.testing import DeterministicLoop, Probe
 from tests.actors.cast import Add, Counter, Crash, Sleep, Total, Witness
 

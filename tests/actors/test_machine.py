@@ -9,7 +9,7 @@ from typing import Any, ClassVar
 import pytest
 
 from actors import Ask, Backoff, Mailbox, Refused, StateMachine, StateTimeout, System, Tell, drop_newest
-from actors.machine import IllegalTransition
+from actors.patterns.machine import IllegalTransition
 
 
 class Code(Tell):

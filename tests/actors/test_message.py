@@ -160,7 +160,7 @@ async def test_the_cause_travels_through_handlers_timers_and_tasks() -> None:
     async with System(tap=lambda header, size: seen.append(header)) as system:
         counter = await system.spawn(Counter, name="counter")
         starter = await system.spawn(Starter, name="starter")
-        from actors import current
+        from actors._core import current
 
         current.set_cause(cause)
         await starter.ask(Go(counter))

@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 from prometheus_client import CollectorRegistry, generate_latest
 
-from actors import Actor, Ask, Backoff, Mailbox, Node, System, Tell, Trace, current, drop_newest
+from actors import Actor, Ask, Backoff, Mailbox, Node, System, Tell, Trace, drop_newest
+from actors._core import current
 from actors.metrics import Metrics
 from tests.actors.cast import Add, Counter, Crash, Sleep, Total
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from actors import Actor, Ask, Down, Ref, System, temporary
-from actors.worker import DIRECT_ASKS, Workers
+from actors._core.worker import DIRECT_ASKS, Workers
 
 
 class Who(Ask[str]):

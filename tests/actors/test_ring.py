@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from actors.ring import HashRing
+from actors._core.ring import HashRing
 
 KEYS = [f"key-{number}" for number in range(10_000)]
 

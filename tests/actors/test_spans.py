@@ -9,7 +9,8 @@ from opentelemetry.sdk.trace import ReadableSpan, TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 
-from actors import Actor, Ask, Ref, System, Tell, Trace, current
+from actors import Actor, Ask, Ref, System, Tell, Trace
+from actors._core import current
 from actors.spans import OpenTelemetrySpans
 from tests.actors.cast import Counter, CrashAsk, Relay
 from tests.actors.remoting.nodes import two_nodes

@@ -29,7 +29,7 @@ from actors import (
     wait,
 )
 from actors.mailbox import Overflow
-from actors.topic import build_field_key
+from actors.patterns.topic import build_field_key
 
 
 class Item(Tell):
@@ -249,7 +249,7 @@ async def test_an_idle_stream_owns_no_task_and_a_trace_goes_with_its_message() -
 
     async with System(tap=lambda header, frame: traces.append(header.trace)) as system:
         _, stream = await pair(system, wait, [])
-        from actors import current
+        from actors._core import current
 
         for number in range(3):
             current.set_cause(Trace(number))

@@ -21,7 +21,7 @@ from actors import (
     Unsubscribe,
     Unsubscribed,
 )
-from actors import topic as topics
+from actors.patterns import topic as topics
 from actors.testing import Probe
 from tests.actors.cast import Crash
 

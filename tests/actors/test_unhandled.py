@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from actors import Actor, Ask, Refused, Supervisor, System, Tell, Trace, Unpackable, child, current
+from actors import Actor, Ask, Refused, Supervisor, System, Tell, Trace, Unpackable, child
+from actors._core import current
 from actors.testing import Probe
 
 if TYPE_CHECKING:

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from actors import Actor, Ask, Down, Ref, Refused, System, Tell, temporary
+from actors._core.worker import BATCH, TURN_SECONDS
 from actors.clock import LoopClock
 from actors.context import STASH_CAPACITY
-from actors.worker import BATCH, TURN_SECONDS
 from tests.actors.cast import Add, Counter, Crash, Refuse, Sleep, Total
 
 

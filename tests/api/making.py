@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.api.check import check_and_prune
+from orchestrator.api.codec.type_check import check_and_prune
 from orchestrator.api.rules import find_rules
 from orchestrator.api.schema import load_schema
-from orchestrator.apimachinery.apply import update_managed_fields
 from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.field import FieldError
+from orchestrator.apimachinery.managed_fields.apply import update_managed_fields
 from tests.oracle.cases import NAMESPACE
 
 NOW = 1_800_000_000.0

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.api.apps import set_stateful_set_defaults, validate_stateful_set
+from orchestrator.api.groups.apps import set_stateful_set_defaults, validate_stateful_set
 from orchestrator.apimachinery.encoded import Object
 from tests.api.making import make
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.core.restart_validation import validate_restart
+from orchestrator.api.pod.restart_validation import validate_restart
 from orchestrator.apimachinery.field import Path
 
 CODES = {"operator": "In", "values": [42]}

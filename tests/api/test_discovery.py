@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orchestrator.api.check import check_and_prune
+from orchestrator.api.codec.type_check import check_and_prune
 from orchestrator.api.discovery import (
     build_aggregated_discovery,
     build_api_group,

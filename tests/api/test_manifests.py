@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.api.core.pod_status_validation import validate_pod_status
+from orchestrator.api.pod.status_validation import validate_pod_status
 from orchestrator.apimachinery.encoded import Object
 from tests.api.making import make
 

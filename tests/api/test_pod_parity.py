@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.core.pod_defaults import default_pull_policy
-from orchestrator.api.core.pod_validation import validate_changed_pod
+from orchestrator.api.pod.defaults import default_pull_policy
+from orchestrator.api.pod.validation import validate_changed_pod
 from orchestrator.api.rules import find_rules
 from orchestrator.apimachinery.copying import deep_copy
 from tests.api.making import make

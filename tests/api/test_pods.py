@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.core.pod_defaults import default_pull_policy
-from orchestrator.api.core.pod_table import status_text
+from orchestrator.api.groups.core.pod_table import status_text
+from orchestrator.api.pod.defaults import default_pull_policy
 from orchestrator.api.rules import find_rules
 from orchestrator.apimachinery.copying import deep_copy
 

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.core.projected_validation import validate_projected
+from orchestrator.api.pod.projected_validation import validate_projected
 from orchestrator.apimachinery.field import Path
 
 TOKEN = {"path": "token", "expirationSeconds": 3600}

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.core.pod_validation import validate_pod_spec
+from orchestrator.api.pod.validation import validate_pod_spec
 from orchestrator.apimachinery.field import Path
 from orchestrator.apimachinery.names import normalize_sysctl_name
 

@@ -7,11 +7,11 @@ from orchestrator.apimachinery.durations import parse_duration_with_days, parse_
 from orchestrator.apiserver import flags
 from orchestrator.apiserver.http.deadline import parse_timeout
 from orchestrator.apiserver.reads import past
-from orchestrator.cli.remote import durations, moments
+from orchestrator.cli.remote import durations, point_in_time
+from orchestrator.cluster import config, kubelet_settings
 from orchestrator.controllers.jobs.schedule import CronSchedule
-from orchestrator.daemon import config, kubelet_settings
-from orchestrator.gateway import matching
-from orchestrator.scheduler.plugin_args import DynamicResourcesArgs
+from orchestrator.network.gateway_api import matching
+from orchestrator.scheduler.profiles.plugin_args import DynamicResourcesArgs
 
 short_durations = pytest.mark.parametrize(("text", "seconds"), [("500us", 0.0005), (".5s", 0.5)])
 CALLERS = {
@@ -37,7 +37,7 @@ def test_the_history_age_may_include_a_short_duration(text, seconds):
 
 @short_durations
 def test_an_earlier_time_may_be_a_short_duration_ago(text, seconds):
-    assert moments.to_server_format(text, None) == text
+    assert point_in_time.to_server_format(text, None) == text
     assert past._parse_past_reference(text, 100.0).at == round((100 - seconds) * 1000)
 
 

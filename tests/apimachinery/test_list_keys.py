@@ -6,13 +6,13 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.openapi_types import build_type_from_openapi
+from orchestrator.api.openapi.custom_types import build_type_from_openapi
 from orchestrator.api.schema import load_schema
-from orchestrator.apimachinery.apply import update_managed_fields
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.apimachinery.field_sets import sort_field_set
-from orchestrator.apimachinery.misfits import describe_type_mismatches
-from tests.apimachinery.test_apply import NOW, TYPE, applied, deployment, managers, updated
+from orchestrator.apimachinery.managed_fields.apply import update_managed_fields
+from orchestrator.apimachinery.managed_fields.field_sets import sort_field_set
+from orchestrator.apimachinery.managed_fields.type_mismatches import describe_type_mismatches
+from tests.apimachinery.managed_fields.test_apply import NOW, TYPE, applied, deployment, managers, updated
 
 A, B = {"name": "V", "value": "a"}, {"name": "V", "value": "b"}
 WHOLE = {".": {}, "f:name": {}, "f:value": {}}

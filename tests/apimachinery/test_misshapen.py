@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from orchestrator.api.schema import load_schema
-from orchestrator.apimachinery.apply import update_managed_fields
+from orchestrator.apimachinery.managed_fields.apply import update_managed_fields
 
 
 @pytest.mark.parametrize("spec", ["x", ["x"], 1])

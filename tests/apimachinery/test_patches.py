@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from orchestrator.apimachinery import json_patch, merge_patch
 from orchestrator.apimachinery.copying import deep_copy, drop, put
+from orchestrator.apimachinery.patch import json_patch, merge_patch
 
 DOC = {"a": {"b": [1, 2, 3]}, "c": "d", "x/y": 1}
 

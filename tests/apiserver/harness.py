@@ -13,7 +13,7 @@ import msgspec
 from actors import Actor, Clock, Ref, System
 from actors.system import Tap
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.http.door import HttpServer
+from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.apiserver.server import ApiServer
 from orchestrator.client.mailbox import REQUEST_SECONDS
 from orchestrator.client.protocol import (
@@ -29,7 +29,7 @@ from orchestrator.client.protocol import (
     Target,
     Verb,
 )
-from orchestrator.store.memory_log import MemoryLog
+from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import Compact, Get
 from orchestrator.store.store import Store
 from tests.harness import Harness

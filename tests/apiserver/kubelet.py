@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from actors import Actor, Ref, Refused, temporary
-from orchestrator.client.node import (
+from orchestrator.client.nodes.sessions import (
     STDOUT,
     Credit,
     Hangup,
@@ -19,7 +19,7 @@ from orchestrator.client.node import (
     SessionFinished,
     SessionOpened,
 )
-from orchestrator.client.node_usage import NodeStats, NodeUsage
+from orchestrator.client.nodes.usage import NodeStats, NodeUsage
 
 
 class EchoSession(Actor):

@@ -14,7 +14,7 @@ import orjson
 import yaml
 from aiohttp import web
 
-from orchestrator.apiserver.certs import make_ca, make_serving_cert
+from orchestrator.pki.certificates import make_ca, make_serving_cert
 
 Answer = Callable[[Any], Any]
 """Takes the JSON body of a request (None without one) and returns that of the response, or a status code."""

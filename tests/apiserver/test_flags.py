@@ -10,8 +10,8 @@ import yaml
 
 from orchestrator.apiserver.config import ADMISSION_ORDER, ServerConfig
 from orchestrator.apiserver.flags import server_settings
-from orchestrator.daemon.config import ClusterConfig, document, load, settings
-from orchestrator.daemon.errors import ConfigError
+from orchestrator.cluster.config import ClusterConfig, document, load, settings
+from orchestrator.cluster.errors import ConfigError
 
 POLICY = "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}"
 

@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import asyncio
 
-from orchestrator.apiserver.endpoint_reconciler import RECONCILE_SECONDS
+from orchestrator.apiserver.bootstrap.endpoint_reconciler import RECONCILE_SECONDS
 from orchestrator.client.protocol import Options, Verb
 from tests.apiserver.harness import body_of, config_map, pod, request, start_api_server
 

@@ -9,9 +9,9 @@ import pytest
 
 from orchestrator.cli import join, token
 from orchestrator.cli.main import main
-from orchestrator.client.joining import ClusterInfo
-from orchestrator.joining.errors import JoinError
-from orchestrator.joining.record import Membership
+from orchestrator.client.nodes.joining import ClusterInfo
+from orchestrator.daemon.joining.errors import JoinError
+from orchestrator.daemon.joining.membership_file import Membership
 
 
 @pytest.mark.parametrize(

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.store import serve
-from orchestrator.cli.terminal import CommandError
-from orchestrator.composition.membership import format_store_name, load_member_tls
+from orchestrator.cluster.membership import format_store_name, load_member_tls
 
 THREE = "1=10.0.0.1:2380,2=10.0.0.2:2380,3=10.0.0.3:2380"
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.test import build_environment, read_rules
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from tests.cli.starts import pair

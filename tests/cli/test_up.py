@@ -9,7 +9,7 @@ import pytest
 
 from orchestrator.cli import up
 from orchestrator.cli.main import main
-from orchestrator.daemon.config import ClusterConfig, document
+from orchestrator.cluster.config import ClusterConfig, document
 from orchestrator.daemon.datadir import DaemonRecord, process_start_ticks, write_record
 
 

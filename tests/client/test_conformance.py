@@ -15,13 +15,13 @@ from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.server import ApiServer
 from orchestrator.client import requests
 from orchestrator.client.client import Client
-from orchestrator.client.fake import FakeApi
 from orchestrator.client.kinds import CONFIGMAPS, DEPLOYMENTS
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Identity, ResponseDetail
-from orchestrator.store.memory_log import MemoryLog
+from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import Changes
 from orchestrator.store.store import Store
+from tests.client.fake import FakeApi
 from tests.controllers.harness import deployment
 
 SERVERS = pytest.mark.parametrize("server", ["fake", "real"])

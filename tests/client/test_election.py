@@ -11,7 +11,7 @@ from orchestrator.client.election import LEASE_SECONDS, RENEW_SECONDS, RETRY_SEC
 from orchestrator.client.kinds import LEASES
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Request, Response
-from orchestrator.composition.identities import ADMIN_IDENTITY
+from orchestrator.cluster.identities import ADMIN_IDENTITY
 
 
 class Worker(Actor):

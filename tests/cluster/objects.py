@@ -8,7 +8,7 @@ from typing import Any
 from actors import Node
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.embedding import Cluster
-from orchestrator.embedding.faulty import FAULT_ACTOR_PATH
+from orchestrator.embedding.injection.faulty_cluster import FAULT_ACTOR_PATH
 
 
 def deployment(name: str = "web", replicas: int = 20, image: str = "nginx:1", **container: Any) -> Object:

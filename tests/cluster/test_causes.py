@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.composition.identities import ADMIN_IDENTITY
+from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.embedding import Cluster
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
-from orchestrator.store.history import ChangeRecord
+from orchestrator.store.mvcc.history import ChangeRecord
 from tests.cluster.objects import deployment, rolled_out, service
 from tests.cluster.witness import chain, records, why
 

@@ -15,7 +15,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import PODS
-from orchestrator.embedding.faulty import FAULT_ACTOR_PATH
+from orchestrator.embedding.injection.faulty_cluster import FAULT_ACTOR_PATH
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.testing.swarm.observers import is_ready
 

@@ -9,7 +9,7 @@ import pytest
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import CONFIGMAPS, CUSTOMRESOURCEDEFINITIONS, NAMESPACES, Kind
-from orchestrator.daemon.ports import free_port
+from orchestrator.cluster.host.ports import free_port
 from orchestrator.embedding import Cluster
 from tests.api.custom.definitions import crontab, definition
 

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from orchestrator import Cluster
-from orchestrator.api.devices.allocation import FINALIZER, allocation_results, device_id
+from orchestrator.api.groups.devices.allocation import FINALIZER, allocation_results, device_id
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import DEVICETAINTRULES, EVENTS, PODS, RESOURCECLAIMS

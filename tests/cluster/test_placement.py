@@ -14,9 +14,9 @@ import pytest
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import DEPLOYMENTS
-from orchestrator.composition.placement import CONTROLLER_PARTS, PARTS, parse_placement
-from orchestrator.daemon.config import ClusterConfig, document, settings
-from orchestrator.daemon.errors import ConfigError
+from orchestrator.cluster.config import ClusterConfig, document, settings
+from orchestrator.cluster.errors import ConfigError
+from orchestrator.cluster.placement import CONTROLLER_PARTS, PARTS, parse_placement
 from orchestrator.embedding import Cluster
 from tests.cluster.objects import walk
 from tests.polling import wait_until

@@ -15,7 +15,7 @@ import pytest
 from orchestrator import Cluster
 from orchestrator.apimachinery.encoded import decode_part
 from orchestrator.client.protocol import Request, Verb
-from orchestrator.embedding.link_transport import LinkTransport
+from orchestrator.embedding.injection.link_transport import LinkTransport
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 FILES = ("web.yaml", "agent.yaml", "scaling.yaml", "batch.yaml", "storage.yaml", "configuration.yaml")

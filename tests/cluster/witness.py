@@ -6,8 +6,8 @@ import msgspec
 
 from orchestrator.embedding import Cluster
 from orchestrator.store.commands import decode_command
-from orchestrator.store.history import ChangeRecord
-from orchestrator.store.machine import StateMachine
+from orchestrator.store.mvcc.history import ChangeRecord
+from orchestrator.store.mvcc.machine import StateMachine
 
 
 class Why(msgspec.Struct, frozen=True, array_like=True):

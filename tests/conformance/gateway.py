@@ -14,7 +14,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from orchestrator.gateway.status import FEATURES
+from orchestrator.network.gateway_api.status import FEATURES
 from tests.e2e.binaries import CACHE, binary
 from tests.e2e.daemon import Daemon
 from tests.operators.building import Module

@@ -8,9 +8,9 @@ from functools import partial
 from typing import Any
 
 from actors import child
-from orchestrator.apiserver.certs import key_pem, new_key
-from orchestrator.apiserver.tokens import TokenSigner
+from orchestrator.apiserver.authentication.tokens import TokenSigner
 from orchestrator.controllers.registry import CONTROLLERS
+from orchestrator.pki.certificates import key_pem, new_key
 from tests.apiserver.harness import ApiServerHarness
 
 

@@ -13,7 +13,7 @@ from orchestrator.client.informer import Informer
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import PODS
 from orchestrator.client.recorder import EventRecorder
-from orchestrator.controllers.machinery.controller import Controller
+from orchestrator.controllers.framework.controller import Controller
 from orchestrator.store.protocol import Changes
 from tests.harness import FakeApiHarness
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orchestrator.api.apiregistration import build_local_api_service
+from orchestrator.api.groups.apiregistration import build_local_api_service
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import APISERVICES, CUSTOMRESOURCEDEFINITIONS
 from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane

@@ -16,7 +16,7 @@ from orchestrator.client.kinds import (
     VOLUMEATTACHMENTS,
 )
 from orchestrator.controllers.volumes.attachment import OUT_OF_SERVICE, UNMOUNT_SECONDS, VolumeAttachments
-from orchestrator.kubelet.csi.wanted import attachment_name
+from orchestrator.kubelet.csi.volume_spec import attachment_name
 from tests.controllers.harness import ControllerHarness, bare_pod
 from tests.controllers.test_volumes import claim, node
 

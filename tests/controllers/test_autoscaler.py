@@ -13,21 +13,21 @@ from orchestrator.api.usage import Measurement, ResourceAmount, Usage
 from orchestrator.apimachinery.encoded import Object, encode
 from orchestrator.apimachinery.selectors import parse_label_selector
 from orchestrator.apimachinery.timestamps import rfc3339
-from orchestrator.apiserver.special.scale import scale_of
+from orchestrator.apiserver.registry.scale import scale_of
 from orchestrator.client.cache import MutableCache
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import DEPLOYMENTS, HORIZONTALPODAUTOSCALERS, PODS, SERVICEACCOUNTS
 from orchestrator.client.view import PartDecoder, View
-from orchestrator.controllers.machinery.outcome import Outcome
+from orchestrator.controllers.framework.outcome import Outcome
 from orchestrator.controllers.registry import CONTROLLERS
 from orchestrator.controllers.workloads.autoscaler import STEADY_CHECK_KEY, Autoscalers, plan_scale
-from orchestrator.controllers.workloads.autoscaler_metrics import MetricError, Tolerances, propose_for_resource_metric
-from orchestrator.controllers.workloads.autoscaler_pace import (
+from orchestrator.controllers.workloads.autoscaler_behavior import (
     ScalingHistory,
     TimedReplicas,
     apply_scaling_limits,
     stabilize_recommendation,
 )
+from orchestrator.controllers.workloads.autoscaler_metrics import MetricError, Tolerances, propose_for_resource_metric
 from orchestrator.controllers.workloads.autoscaler_target import (
     PodsByLabel,
     ScaleTarget,

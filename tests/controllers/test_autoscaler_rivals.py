@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from orchestrator import Cluster
 from orchestrator.client.kinds import HORIZONTALPODAUTOSCALERS
-from tests.why.parts import scaler
-from tests.why.situations import workload
+from tests.diagnostics.parts import scaler
+from tests.diagnostics.situations import workload
 
 
 async def test_two_autoscalers_of_one_workload_leave_it_alone(cluster: Cluster) -> None:

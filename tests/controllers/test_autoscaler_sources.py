@@ -13,8 +13,8 @@ from orchestrator.client.kinds import DEPLOYMENTS, HORIZONTALPODAUTOSCALERS
 from orchestrator.client.protocol import Target as Place
 from orchestrator.client.view import View
 from orchestrator.controllers.workloads.autoscaler import plan_scale
+from orchestrator.controllers.workloads.autoscaler_behavior import ScalingHistory
 from orchestrator.controllers.workloads.autoscaler_metrics import MetricError, ReplicaProposal, Tolerances
-from orchestrator.controllers.workloads.autoscaler_pace import ScalingHistory
 from orchestrator.controllers.workloads.autoscaler_sources import propose_for_aggregated_metric, read_aggregated_metrics
 from orchestrator.controllers.workloads.autoscaler_target import ScaleTarget
 from tests.controllers.test_autoscaler import HALF, NOW, pod, replicas, start_autoscaler, three

@@ -14,12 +14,12 @@ from cryptography.x509.oid import NameOID
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.apiserver.certs import CertKeyPair, make_ca, new_key
-from orchestrator.apiserver.signing import requested_kubelet_user, sign_spec
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import CERTIFICATESIGNINGREQUESTS, Kind
 from orchestrator.client.protocol import Identity
 from orchestrator.client.requests import update
+from orchestrator.pki.certificates import CertKeyPair, make_ca, new_key
+from orchestrator.pki.signing import requested_kubelet_user, sign_spec
 from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
 
 CLIENT = "kubernetes.io/kube-apiserver-client"

@@ -11,8 +11,8 @@ from orchestrator.client.client import Client
 from orchestrator.client.kinds import CONFIGMAPS, SECRETS, Kind
 from orchestrator.client.view import View
 from orchestrator.controllers import Apply, Controller, Delete, RequeueAt, SetStatus
-from orchestrator.controllers.machinery.actions import Observed
-from orchestrator.controllers.machinery.outcome import DONE, Outcome
+from orchestrator.controllers.framework.actions import Observed
+from orchestrator.controllers.framework.outcome import DONE, Outcome
 from tests.controllers.harness import ControllerHarness
 
 CERTIFICATES = Kind("example.com", "v1", "certificates", "Certificate")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import encode
-from orchestrator.apiserver.http.jsoncache import to_json
+from orchestrator.apiserver.http.encoding.json_cache import to_json
 from orchestrator.controllers.workloads.controller_revisions import plan_history
 from tests.controllers.views import view
 

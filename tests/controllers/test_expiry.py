@@ -4,9 +4,9 @@ import base64
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import rfc3339
-from orchestrator.apiserver.certs import new_key
 from orchestrator.client.kinds import PODCERTIFICATEREQUESTS, SECRETS
-from tests.apiserver.special.test_pod_certificates import pod_request, stub
+from orchestrator.pki.certificates import new_key
+from tests.apiserver.registry.test_pod_certificates import pod_request, stub
 from tests.controllers.control_plane import start_control_plane
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import CONFIGMAPS, EVENTS, PERSISTENTVOLUMES, PODS, REPLICASETS, SECRETS, Kind
-from orchestrator.controllers.machinery.garbage import GarbageCollector
+from orchestrator.controllers.api.garbage_collector import GarbageCollector
 from orchestrator.controllers.workloads.replicaset import ReplicaSetController
 from orchestrator.store.protocol import Refusal
 from tests.controllers.harness import ControllerHarness, replicaset

@@ -3,8 +3,8 @@ from __future__ import annotations
 from ipaddress import IPv4Network, IPv6Network
 from typing import Any
 
-from orchestrator.client.joining import KUBELET_AUTHORITY_ANNOTATION, NETWORKS_ANNOTATION
 from orchestrator.client.kinds import NODES
+from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION, NETWORKS_ANNOTATION
 from orchestrator.controllers.nodes.pod_ranges import derive_ipv6_range
 from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
 

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
+from orchestrator.api.admission.type_checking import collect_expression_warnings
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import load_schema
-from orchestrator.api.type_checking import collect_expression_warnings
 from orchestrator.client.kinds import VALIDATINGADMISSIONPOLICIES
 from tests.controllers.control_plane import start_control_plane
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from base64 import b64decode
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.door_messages import Authenticate
+from orchestrator.apiserver.frontend_messages import Authenticate
 from orchestrator.client.kinds import SECRETS, SERVICEACCOUNTS
 from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
 

@@ -2,9 +2,9 @@ from __future__ import annotations
 
 import datetime
 
-from orchestrator.apiserver.certs import make_ca
 from orchestrator.client.kinds import CLUSTERTRUSTBUNDLES
 from orchestrator.controllers.accounts.trust_bundle import SIGNER, compute_bundle_name
+from orchestrator.pki.certificates import make_ca
 from tests.controllers.control_plane import start_control_plane
 
 

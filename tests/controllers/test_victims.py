@@ -9,7 +9,7 @@ from typing import Any
 
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import DELETION_COST_ANNOTATION, get_creation_time, get_pod_info
+from orchestrator.controllers.framework.pods import DELETION_COST_ANNOTATION, get_creation_time, get_pod_info
 from orchestrator.controllers.workloads.victims import choose_pods_to_delete
 from tests.controllers.views import view as view_of
 

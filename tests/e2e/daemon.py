@@ -11,8 +11,8 @@ import time
 from pathlib import Path
 from typing import Any
 
+from orchestrator.cluster.host.ports import free_port
 from orchestrator.daemon.datadir import DaemonRecord, read_record
-from orchestrator.daemon.ports import free_port
 from tests.polling import block_until
 
 COMMAND = (sys.executable, "-m", "orchestrator.cli.main")

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.composition.second_family import DISABLE_IPV6_FILE
+from orchestrator.cluster.network.dual_stack import DISABLE_IPV6_FILE
 from tests.e2e.daemon import Daemon
 from tests.e2e.test_ingress import ask, ports
 

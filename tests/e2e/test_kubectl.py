@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 import yaml
 
-from orchestrator.daemon.ports import free_port
+from orchestrator.cluster.host.ports import free_port
 from tests.api.custom.definitions import crontab, definition
 from tests.e2e import workloads
 from tests.e2e.daemon import CommandFailed, Daemon, run

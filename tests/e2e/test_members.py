@@ -25,9 +25,9 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import DEPLOYMENTS, LEASES, NODES
 from orchestrator.client.kubeconfig import load_kubeconfig
-from orchestrator.composition.pki import copy_shared_keys
+from orchestrator.cluster.config import ClusterConfig, document
+from orchestrator.cluster.keys import copy_shared_keys
 from orchestrator.daemon import datadir
-from orchestrator.daemon.config import ClusterConfig, document
 from tests.polling import block_until, wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.real_loop]

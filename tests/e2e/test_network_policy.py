@@ -11,13 +11,13 @@ from typing import Any
 
 import pytest
 
-from orchestrator.composition.owners import compute_owner_hash
+from orchestrator.cluster.owner_labels import compute_owner_hash
 from tests.e2e import workloads
 from tests.e2e.conftest import RUNTIMES
 from tests.e2e.daemon import Daemon
 from tests.e2e.images import require_docker
 from tests.e2e.space import Space
-from tests.proxy.policy.reference import allowed
+from tests.network.proxy.policy.reference import allowed
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="rules of the kernel need root")]
 

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.kubelet.runtime.pod_group import cgroup_path
+from orchestrator.kubelet.runtime.pod_cgroup import cgroup_path
 from tests.e2e import workloads
 from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.images import IMAGE

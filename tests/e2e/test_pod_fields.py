@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from orchestrator.daemon.ports import free_port
-from orchestrator.kubelet.runtime import pod_group
+from orchestrator.cluster.host.ports import free_port
+from orchestrator.kubelet.runtime import pod_cgroup
 from tests.charts.stand_in import replace
 from tests.e2e import seen
 from tests.e2e.binaries import unavailable
@@ -230,15 +230,15 @@ def test_the_limits_of_a_pod_hold_for_its_containers_together(space: Space) -> N
     resources = {"limits": {"cpu": "500m", "memory": "64Mi"}}
     space.apply(pod(space, "whole", container("while :; do sleep 0.2; done"), resources=resources))
     space.ready("whole")
-    name = pod_group.cgroup_path(space.json("get", "pod", "whole")["metadata"]["uid"]).lstrip("/")
+    name = pod_cgroup.cgroup_path(space.json("get", "pod", "whole")["metadata"]["uid"]).lstrip("/")
     if space.events("NotEnforced"):
         unavailable("the runtime has control groups of systemd")
 
     def limits() -> list[str]:
         """By version 1 of control groups, or by version 2."""
         files = (
-            *pod_group.CGROUP_ROOT.glob(f"memory/{name}/memory.limit_in_bytes"),
-            pod_group.CGROUP_ROOT / name / "memory.max",
+            *pod_cgroup.CGROUP_ROOT.glob(f"memory/{name}/memory.limit_in_bytes"),
+            pod_cgroup.CGROUP_ROOT / name / "memory.max",
         )
         return [file.read_text() for file in files if file.exists()]
 

@@ -15,9 +15,9 @@ from typing import Any
 import pytest
 
 from orchestrator import Cluster, Rule
-from orchestrator.apiserver.door_messages import ReadHistory
+from orchestrator.apiserver.frontend_messages import ReadHistory
 from orchestrator.client.kinds import PODS
-from orchestrator.composition.identities import ADMIN_IDENTITY
+from orchestrator.cluster.identities import ADMIN_IDENTITY
 from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.images import USERS, require_docker
 from tests.e2e.stories import READY, STORIES, Story

@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 from dnslib import DNSRecord
 
-from orchestrator.composition.owners import compute_owner_hash
+from orchestrator.cluster.owner_labels import compute_owner_hash
 from tests.e2e.daemon import Daemon
 from tests.e2e.images import require_docker
 from tests.e2e.ordinary import UID, OrdinaryDaemon, User, ordinary_user

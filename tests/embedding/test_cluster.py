@@ -20,10 +20,10 @@ import pytest
 from orchestrator import Cluster, Unmet
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import NODES
-from orchestrator.daemon.errors import ConfigError
+from orchestrator.cluster.errors import ConfigError
 from orchestrator.embedding.errors import NoSuchNode, NotDeterministic, NotServed, TimeIsReal
+from orchestrator.embedding.kind_names import UnknownKind
 from orchestrator.embedding.manifests import ManifestError
-from orchestrator.embedding.reference import UnknownKind
 from tests.embedding.manifests import POD, WEB
 
 

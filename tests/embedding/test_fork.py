@@ -6,9 +6,9 @@ import pytest
 
 from orchestrator import Behaviour, Cluster, Rule
 from orchestrator.apimachinery.errors import StatusError
-from tests.why import further
-from tests.why.parts import all_of, object_
-from tests.why.situations import job, pod, workload
+from tests.diagnostics import further
+from tests.diagnostics.parts import all_of, object_
+from tests.diagnostics.situations import job, pod, workload
 
 pytestmark = pytest.mark.slow
 WEB = workload(more="replicas: 3")

@@ -8,7 +8,7 @@ import pytest
 
 from orchestrator import Cluster, Unmet
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.embedding.fitting import explain_unschedulable
+from orchestrator.embedding.unschedulable import explain_unschedulable
 from tests.embedding.manifests import WEB
 
 

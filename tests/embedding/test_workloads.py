@@ -11,7 +11,7 @@ from actors.testing import Probe
 from orchestrator import Cluster
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import Kind
-from orchestrator.client.node import Input, OpenExec, OpenLog, OpenPort, Output, SessionFinished
+from orchestrator.client.nodes.sessions import Input, OpenExec, OpenLog, OpenPort, Output, SessionFinished
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.kubelet.runtime.stage import Stage
 

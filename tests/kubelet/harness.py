@@ -10,14 +10,14 @@ from typing import Self
 from actors import LoopClock
 from orchestrator.client.protocol import Identity
 from orchestrator.client.recorder import EventRecorder
-from orchestrator.kubelet.heartbeats import HeartbeatScheduler
 from orchestrator.kubelet.kubelet import Kubelet
-from orchestrator.kubelet.materials import MinimalVolumeManager
-from orchestrator.kubelet.node import NodeConfig
-from orchestrator.kubelet.prober import SimulatedProber
-from orchestrator.kubelet.registrations import RegistrationLimiter
+from orchestrator.kubelet.node.heartbeats import HeartbeatScheduler
+from orchestrator.kubelet.node.objects import NodeConfig
+from orchestrator.kubelet.node.registrations import RegistrationLimiter
+from orchestrator.kubelet.probes.prober import SimulatedProber
 from orchestrator.kubelet.runtime.behaviour import Behaviours, Rule
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
+from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager
 from tests.harness import FakeApiHarness
 
 

@@ -9,14 +9,14 @@ import pytest
 
 from actors.testing import Probe
 from orchestrator.client.kinds import LEASES, NODES, PODS
-from orchestrator.client.node import STDOUT, OpenLog, Output, SessionFinished
-from orchestrator.client.node_usage import ContainerTermination, NodeStats
+from orchestrator.client.nodes.sessions import STDOUT, OpenLog, Output, SessionFinished
+from orchestrator.client.nodes.usage import ContainerTermination, NodeStats
 from orchestrator.kubelet.messages import StopPods
-from orchestrator.kubelet.node import LEASE_NAMESPACE
+from orchestrator.kubelet.node.objects import LEASE_NAMESPACE
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
 from tests.kubelet.harness import KubeletHarness
-from tests.kubelet.pods import container, manifest
+from tests.kubelet.pod_builders import container, manifest
 
 
 class CountingRuntime(SimulatedRuntime):

@@ -2,7 +2,7 @@
 
 from itertools import count
 
-from tests.why.situations import pod
+from tests.diagnostics.situations import pod
 
 
 async def test_a_pod_becomes_ready_after_a_lost_write(cluster):

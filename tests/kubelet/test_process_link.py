@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.kubelet.runtime.process.link import ShimClient, pack_frame, read_frame
+from orchestrator.kubelet.runtime.process.shim_client import ShimClient, pack_frame, read_frame
 
 pytestmark = pytest.mark.real_loop
 

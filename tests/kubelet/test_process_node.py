@@ -12,24 +12,24 @@ import pytest
 
 from actors import LoopClock, System
 from orchestrator.client.client import Client
-from orchestrator.client.fake import FakeApi
 from orchestrator.client.kinds import CONFIGMAPS, PODS, SECRETS
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Identity
 from orchestrator.client.recorder import EventRecorder
-from orchestrator.kubelet.full_materials import HostVolumeManager
-from orchestrator.kubelet.heartbeats import HeartbeatScheduler
 from orchestrator.kubelet.kubelet import Kubelet
-from orchestrator.kubelet.network_prober import NetworkProber
-from orchestrator.kubelet.node import NodeConfig
-from orchestrator.kubelet.registrations import RegistrationLimiter
+from orchestrator.kubelet.node.heartbeats import HeartbeatScheduler
+from orchestrator.kubelet.node.objects import NodeConfig
+from orchestrator.kubelet.node.registrations import RegistrationLimiter
+from orchestrator.kubelet.probes.network_prober import NetworkProber
 from orchestrator.kubelet.runtime.process.images import ImagePrograms
 from orchestrator.kubelet.runtime.process.network import LoopbackNetwork
 from orchestrator.kubelet.runtime.process.runtime import ProcessRuntime
 from orchestrator.kubelet.runtime.runtime import LogOptions
+from orchestrator.kubelet.volumes.host_volume_manager import HostVolumeManager
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from orchestrator.kubelet.volumes.volumes import PodVolumes
-from tests.kubelet.pods import container, manifest
+from tests.client.fake import FakeApi
+from tests.kubelet.pod_builders import container, manifest
 from tests.polling import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]

@@ -10,22 +10,22 @@ import pytest
 from actors import LoopClock, System
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
-from orchestrator.client.fake import FakeApi
 from orchestrator.client.kinds import PODS
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Identity, Request, Response
 from orchestrator.client.recorder import EventRecorder
-from orchestrator.kubelet.heartbeats import HeartbeatScheduler
 from orchestrator.kubelet.kubelet import Kubelet
-from orchestrator.kubelet.materials import MinimalVolumeManager
 from orchestrator.kubelet.messages import Describe
-from orchestrator.kubelet.node import NodeConfig
-from orchestrator.kubelet.prober import SimulatedProber
-from orchestrator.kubelet.registrations import RegistrationLimiter
+from orchestrator.kubelet.node.heartbeats import HeartbeatScheduler
+from orchestrator.kubelet.node.objects import NodeConfig
+from orchestrator.kubelet.node.registrations import RegistrationLimiter
+from orchestrator.kubelet.probes.prober import SimulatedProber
 from orchestrator.kubelet.runtime.behaviour import Behaviours
 from orchestrator.kubelet.runtime.simulated import SimulatedWorld
+from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager
 from orchestrator.store.protocol import Refusal
-from tests.kubelet.pods import manifest
+from tests.client.fake import FakeApi
+from tests.kubelet.pod_builders import manifest
 from tests.kubelet.test_slow_runtime import SlowRuntime
 
 TIMEOUT_SECONDS = 15.0

@@ -9,15 +9,15 @@ from typing import Any
 import pytest
 
 from orchestrator.client.kinds import NODES, PODS
-from orchestrator.client.node_usage import NodeStats
-from orchestrator.kubelet.prober import ProbeResult
+from orchestrator.client.nodes.usage import NodeStats
+from orchestrator.kubelet.node.skewed_clock import SkewedClock
+from orchestrator.kubelet.probes.prober import ProbeResult
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Notify, PodMetrics, RuntimePod, Sandbox, SandboxConfig
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
-from orchestrator.kubelet.skewed_clock import SkewedClock
 from tests.kubelet.harness import KubeletHarness
-from tests.kubelet.pods import container, manifest
+from tests.kubelet.pod_builders import container, manifest
 
 START_SECONDS = 2.0
 CRASH = Rule(Behaviour(run_seconds=1.0, exit_code=1), image="crash*")

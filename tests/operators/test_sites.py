@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 import yaml
 
-from orchestrator.apiserver.certs import make_ca, make_serving_cert
+from orchestrator.pki.certificates import make_ca, make_serving_cert
 from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.space import Space
 from tests.operators.building import SITES, image, sites

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from orchestrator.api import protobuf_writer
+from orchestrator.api.codec import protobuf_writer
 from tests.oracle.cases import (
     APPLY,
     CONFIGMAPS,

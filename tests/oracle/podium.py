@@ -14,14 +14,14 @@ from typing import Any
 
 from actors import System
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.http.door import HttpServer
+from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.apiserver.server import ApiServer
-from orchestrator.composition.pki import Pki, load_or_create_pki
-from orchestrator.daemon.config import ClusterConfig
-from orchestrator.daemon.ports import free_port
-from orchestrator.store.log import StoreLog
-from orchestrator.store.memory_log import MemoryLog
-from orchestrator.store.sqlite_log import SqliteLog
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.host.ports import free_port
+from orchestrator.cluster.keys import Pki, load_or_create_pki
+from orchestrator.store.log.interface import StoreLog
+from orchestrator.store.log.memory_log import MemoryLog
+from orchestrator.store.log.sqlite_log import SqliteLog
 from orchestrator.store.store import Store
 from tests.oracle.cases import setup
 from tests.oracle.groups import GROUPS

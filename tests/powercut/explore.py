@@ -16,7 +16,7 @@ import tempfile
 from pathlib import Path
 
 from orchestrator.store.errors import LogError, LogFailed
-from orchestrator.store.sqlite_log import SqliteLog
+from orchestrator.store.log.sqlite_log import SqliteLog
 from tests.powercut.disk import Disk
 from tests.powercut.vfs import Vfs, connect
 from tests.powercut.workload import Violation, Workload

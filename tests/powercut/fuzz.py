@@ -22,9 +22,8 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.raft.entry import HardState, LogEntry, LogPosition
+from orchestrator.http.http1_server import GatewayConnection, GatewayRequest
 from orchestrator.store import snapshot_file
-from orchestrator.store.batch import BatchDamaged, decode_batch, encode_batch
 from orchestrator.store.commands import (
     Command,
     CompactCommand,
@@ -36,14 +35,15 @@ from orchestrator.store.commands import (
     encode_command,
 )
 from orchestrator.store.errors import LogError
-from orchestrator.store.gateway.errors import GatewayError
-from orchestrator.store.gateway.http import GatewayConnection, GatewayRequest
-from orchestrator.store.gateway.messages import PutRequest, TxnRequest, decode_request
-from orchestrator.store.machine import StateMachine
+from orchestrator.store.etcd_api.errors import GatewayError
+from orchestrator.store.etcd_api.messages import PutRequest, TxnRequest, decode_request
+from orchestrator.store.log.batch import BatchDamaged, decode_batch, encode_batch
+from orchestrator.store.log.sqlite_log import SqliteLog
+from orchestrator.store.mvcc.machine import StateMachine
+from orchestrator.store.mvcc.snapshot import UnreadableSnapshot, dump_snapshot, load_snapshot
 from orchestrator.store.protocol import Change, Compare, CompareRelation, CompareTarget
-from orchestrator.store.snapshot import UnreadableSnapshot, dump_snapshot, load_snapshot
-from orchestrator.store.sqlite_log import SqliteLog
-from orchestrator.store.wire import (
+from orchestrator.store.raft.entry import HardState, LogEntry, LogPosition
+from orchestrator.store.replication.wire import (
     ForwardProposal,
     ForwardReply,
     ReadIndexReply,
@@ -51,7 +51,7 @@ from orchestrator.store.wire import (
     decode_wire,
     encode_wire,
 )
-from tests.store.gateway.wire import Wire
+from tests.store.etcd_api.wire import Wire
 from tests.store.older import write_log
 
 HANG_SECONDS = 30

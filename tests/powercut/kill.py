@@ -23,9 +23,9 @@ from struct import Struct
 from typing import Any
 
 from actors import Mailbox, Ref, System, child
-from orchestrator.store.connection import connect_inline
+from orchestrator.store.log.connection import connect_inline
+from orchestrator.store.log.sqlite_log import RESERVED_BYTES, SqliteLog
 from orchestrator.store.protocol import Batch, Change, Get
-from orchestrator.store.sqlite_log import RESERVED_BYTES, SqliteLog
 from orchestrator.store.store import Store
 
 WRITERS = 16

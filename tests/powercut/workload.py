@@ -10,10 +10,10 @@ from copy import deepcopy
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from orchestrator.raft.entry import HardState, LogEntry, LogPosition
 from orchestrator.store.errors import LogFailed
-from orchestrator.store.log import RecoveredLog
-from orchestrator.store.sqlite_log import SqliteLog
+from orchestrator.store.log.interface import RecoveredLog
+from orchestrator.store.log.sqlite_log import SqliteLog
+from orchestrator.store.raft.entry import HardState, LogEntry, LogPosition
 from tests.store.older import write_log
 
 OPERATIONS = 14

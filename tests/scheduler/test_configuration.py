@@ -10,7 +10,7 @@ from orchestrator.scheduler.configuration import API_VERSION, KIND, read
 from orchestrator.scheduler.errors import ConfigurationError
 from orchestrator.scheduler.framework import Candidates, Profile
 from orchestrator.scheduler.plugins.fit import FitScore, FitStrategy
-from orchestrator.scheduler.profiles import build_profiles
+from orchestrator.scheduler.profiles.builder import build_profiles
 
 Object = dict[str, Any]
 

@@ -9,13 +9,13 @@ from typing import Any
 import pytest
 
 from orchestrator.scheduler.cycle import SchedulingRun, schedule_pod
-from orchestrator.scheduler.node_facts import read_node_info
+from orchestrator.scheduler.node_info import read_node_info
 from orchestrator.scheduler.plugins.volume_binding import plan_volumes
-from orchestrator.scheduler.profiles import default_profile
+from orchestrator.scheduler.profiles.builder import default_profile
 from orchestrator.scheduler.shape import Shape, shape_of
 from orchestrator.scheduler.snapshot import Placed, Snapshot
-from orchestrator.scheduler.volume_facts import read_claim_info, read_class_info, read_volume_info
-from orchestrator.scheduler.volumes import VolumePlan
+from orchestrator.scheduler.volumes.info import read_claim_info, read_class_info, read_volume_info
+from orchestrator.scheduler.volumes.state import VolumePlan
 from tests.scheduler import reference
 from tests.scheduler.clusters import Maker
 from tests.scheduler.reference import ClusterState

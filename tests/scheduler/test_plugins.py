@@ -17,9 +17,9 @@ from orchestrator.scheduler.configuration import SchedulerConfiguration, default
 from orchestrator.scheduler.cycle import SchedulingRun
 from orchestrator.scheduler.errors import ConfigurationError
 from orchestrator.scheduler.framework import Filter, Profile, Score
-from orchestrator.scheduler.node_facts import read_node_info
-from orchestrator.scheduler.offers import ENTRY_POINTS, PluginLoaders
-from orchestrator.scheduler.profiles import build_profiles
+from orchestrator.scheduler.node_info import read_node_info
+from orchestrator.scheduler.profiles.builder import build_profiles
+from orchestrator.scheduler.profiles.installed_plugins import ENTRY_POINTS, PluginLoaders
 from orchestrator.scheduler.shape import shape_of
 from orchestrator.scheduler.snapshot import Snapshot
 

@@ -21,11 +21,11 @@ from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.view import PartDecoder, View
 from orchestrator.scheduler.configuration import API_VERSION, KIND, read
 from orchestrator.scheduler.engine import SchedulingEngine
-from orchestrator.scheduler.node_facts import read_node_info
+from orchestrator.scheduler.node_info import read_node_info
 from orchestrator.scheduler.outcome import Assignment, CycleOutcome
-from orchestrator.scheduler.pod_facts import read_pod_info
+from orchestrator.scheduler.pod_info import read_pod_info
 from orchestrator.scheduler.preemption import DisruptionBudget
-from orchestrator.scheduler.volume_facts import read_claim_info, read_class_info, read_volume_info
+from orchestrator.scheduler.volumes.info import read_claim_info, read_class_info, read_volume_info
 from tests import retelling
 
 FOLDER = Path(__file__).parent / "testdata"

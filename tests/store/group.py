@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import Any
 
 from actors import Ref, System, child
-from orchestrator.raft.settings import RaftSettings
-from orchestrator.store.group import ELECTION_TICKS, HEARTBEAT_TICKS, FromMember, RaftGroup
-from orchestrator.store.log import StoreLog
-from orchestrator.store.memory_log import MemoryLog
+from orchestrator.store.log.interface import StoreLog
+from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import StatusReply, StoreStatus
+from orchestrator.store.raft.settings import RaftSettings
+from orchestrator.store.replication.group import ELECTION_TICKS, HEARTBEAT_TICKS, FromMember, RaftGroup
 from orchestrator.store.store import Store
 
 LEAD_SECONDS = 10.0

@@ -8,8 +8,8 @@ from pathlib import Path
 from struct import pack
 from zlib import crc32
 
-from orchestrator.raft.entry import HardState, LogEntry
-from orchestrator.store.schema import APPLICATION_ID
+from orchestrator.store.log.schema import APPLICATION_ID
+from orchestrator.store.raft.entry import HardState, LogEntry
 
 Append = tuple[HardState, list[LogEntry]]
 

@@ -25,7 +25,7 @@ SUMMARY = ROOT / "bench" / "results" / "store-simulation.json"
 SEEDS = 400_000
 SAVED_SEEDS = 500
 """The record is saved each time this many seeds have passed. An interrupted run repeats at most that many."""
-TRIED = ("orchestrator/raft", "orchestrator/store", "tests/store/simulation", "tests/store/checks")
+TRIED = ("orchestrator/store/raft", "orchestrator/store", "tests/store/simulation", "tests/store/checks")
 """Folders whose code decides the course of a simulated seed, and whether it passes."""
 
 

@@ -7,9 +7,9 @@ import pytest
 
 from actors import Ref, Refused, System, child
 from orchestrator.store.backup import describe_snapshot, restore_snapshot, save_offline
+from orchestrator.store.log.sqlite_log import SqliteLog
 from orchestrator.store.protocol import Batch, Change, Get, Range, SaveSnapshot, Watch
 from orchestrator.store.snapshot_file import SnapshotDamaged
-from orchestrator.store.sqlite_log import SqliteLog
 from orchestrator.store.store import Store
 from tests.store.conformance import Made, subscribe
 

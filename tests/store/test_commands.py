@@ -4,7 +4,7 @@ import msgspec
 import pytest
 
 from orchestrator.store.commands import WriteCommand, decode_command, encode_command
-from orchestrator.store.interned import intern_changes
+from orchestrator.store.mvcc.interned import intern_changes
 from orchestrator.store.protocol import Change
 
 SPEC = b"s" * 500

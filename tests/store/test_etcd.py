@@ -12,9 +12,9 @@ import msgpack
 import pytest
 
 from actors import Mailbox, Ref, Refused, System, child
-from orchestrator.store.etcd.store import EtcdStore
-from orchestrator.store.gateway.door import EtcdGateway, GetGatewayUrl
-from orchestrator.store.memory_log import MemoryLog
+from orchestrator.store.etcd_api.server import EtcdGateway, GetGatewayUrl
+from orchestrator.store.etcd_backend.store import EtcdStore
+from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import (
     Batch,
     Change,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.store.etcd.client import EtcdCompacted, EtcdRefused, _parse_response, _parse_watch_line
+from orchestrator.store.etcd_backend.client import EtcdCompacted, EtcdRefused, _parse_response, _parse_watch_line
 
 WORDS = "etcdserver: requested lease not found"
 

@@ -10,8 +10,8 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
 from actors.durable import etcd_client as of_actors
-from orchestrator.store.etcd.client import EtcdClient, EtcdOutcomeUnknown, EtcdUnavailable
-from orchestrator.store.etcd.connections import ConnectionPool, NotSent
+from orchestrator.http.http1_client import ConnectionPool, NotSent
+from orchestrator.store.etcd_backend.client import EtcdClient, EtcdOutcomeUnknown, EtcdUnavailable
 from tests.store.etcd import free_ports
 
 pytestmark = pytest.mark.real_loop

@@ -3,10 +3,10 @@ from __future__ import annotations
 import pytest
 
 from actors import Down, System, child
-from orchestrator.raft.entry import HardState, LogEntry
 from orchestrator.store.errors import LogFailed
-from orchestrator.store.memory_log import MemoryLog
+from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import Batch, Change, Get
+from orchestrator.store.raft.entry import HardState, LogEntry
 from orchestrator.store.store import Store
 
 

@@ -10,11 +10,10 @@ import pytest
 
 from actors import Refused, System
 from orchestrator.store import requests
-from orchestrator.store.gateway.answers import ResponseHeader
-from orchestrator.store.gateway.kv import PutBatcher, RangeReader
-from orchestrator.store.gateway.messages import DeleteRangeRequest
-from orchestrator.store.gateway.txn import TxnHandlers
-from orchestrator.store.group import MemberLost
+from orchestrator.store.etcd_api.kv import PutBatcher, RangeReader
+from orchestrator.store.etcd_api.messages import DeleteRangeRequest
+from orchestrator.store.etcd_api.responses import ResponseHeader
+from orchestrator.store.etcd_api.txn import TxnHandlers
 from orchestrator.store.protocol import (
     Batch,
     Change,
@@ -32,6 +31,7 @@ from orchestrator.store.protocol import (
     Range,
     Watch,
 )
+from orchestrator.store.replication.group import MemberLost
 from tests.store.conformance import Made, keys, put, subscribe, write
 from tests.store.group import Members
 from tests.store.test_store import Promise, every_promise

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from orchestrator import Cluster
+from orchestrator.apiserver.authorization.rbac import PolicyRule, find_uncovered_permissions
 from orchestrator.apiserver.bootstrap.controller_roles import build_controller_roles
 from orchestrator.apiserver.bootstrap.roles import build_roles_and_bindings
-from orchestrator.apiserver.rbac import PolicyRule, find_uncovered_permissions
 
 ARCHIVE = Path(__file__).with_name("released") / "format-3.tar.xz"
 MOVING = {"resourceVersion", "generation", "annotations"}

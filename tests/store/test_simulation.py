@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from orchestrator.raft.entry import LogEntry
 from orchestrator.store.commands import WriteCommand, encode_command
-from orchestrator.store.machine import ApplyResult, StateMachine
+from orchestrator.store.mvcc.machine import ApplyResult, StateMachine
 from orchestrator.store.protocol import Change
+from orchestrator.store.raft.entry import LogEntry
 from tests.store.checks import Violation, clients, leases, registers, watching
 from tests.store.checks.model import Model, replay
 from tests.store.checks.safety import Safety

@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from actors import System, child
-from orchestrator.store.group import FromMember
-from orchestrator.store.log import StoreLog
-from orchestrator.store.memory_log import MemoryLog
+from orchestrator.store.log.interface import StoreLog
+from orchestrator.store.log.memory_log import MemoryLog
+from orchestrator.store.log.sqlite_log import SqliteLog
 from orchestrator.store.protocol import Batch, Change, ChangeOutcome
-from orchestrator.store.sqlite_log import SqliteLog
+from orchestrator.store.replication.group import FromMember
 from orchestrator.store.store import Store
 from tests.store.conformance import PROMISES, Made
 

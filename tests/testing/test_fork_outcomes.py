@@ -18,7 +18,7 @@ from orchestrator.client.kinds import (
     REPLICASETS,
     STATEFULSETS,
 )
-from orchestrator.testing.forking import read_workload_pods, restore_in_place
+from orchestrator.embedding.forks.forking import read_workload_pods, restore_in_place
 from tests.testing.operations import OPERATIONS, SHOP, Operation
 
 KINDS = (NODES, PRIORITYCLASSES, DEPLOYMENTS, REPLICASETS, STATEFULSETS, DAEMONSETS, PODDISRUPTIONBUDGETS, PODS)

@@ -247,7 +247,7 @@ def test_an_unsupported_version_is_refused(tmp_path: Path) -> None:
 
 
 def test_a_session_without_clusters_imports_none(tmp_path: Path) -> None:
-    names = ("orchestrator.composition.cluster", "orchestrator.embedding", "numpy")
+    names = ("orchestrator.cluster.runtime", "orchestrator.embedding", "numpy")
     source = f"import sys\ndef test_it():\n    assert not [name for name in {names} if name in sys.modules]\n"
     assert "1 passed" in pytest_in(tmp_path, source)
 

@@ -63,10 +63,10 @@ STEPS = [
     *split_tests(
         "slow",
         f"{PYTEST} -m 'slow and not e2e and not prove'",
-        Part("node", "ci", "cli daemon embedding kubelet proxy routing", serial=True),
+        Part("node", "ci", "cli daemon embedding kubelet network", serial=True),
         Part("cluster", "ci", "cluster"),
         Part("actors", "ci", "actors"),
-        Part("store", "ci", "store raft powercut"),
+        Part("store", "ci", "store powercut"),
         Part("other", "ci", "."),
         Part("chaos", "full", "cluster/test_chaos.py cluster/test_chaos_real.py"),
         Part("placement", "full", "cluster/test_placement.py", serial=True),

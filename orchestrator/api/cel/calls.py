@@ -6,10 +6,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from orchestrator.api.cel.charges import COST_ARGUMENT_INDEX, find_cost_function
 from orchestrator.api.cel.code import CompiledNode, Evaluator
 from orchestrator.api.cel.errors import CostExceeded, EvaluationError
-from orchestrator.api.cel.library.declaring import Overload
+from orchestrator.api.cel.library.overloads import Overload
+from orchestrator.api.cel.runtime_costs import COST_ARGUMENT_INDEX, find_cost_function
 from orchestrator.api.cel.tree import Call
 from orchestrator.api.cel.types import Type
 from orchestrator.api.cel.values import runtime_type

@@ -10,9 +10,9 @@ from collections.abc import Sequence
 
 import msgspec
 
-from orchestrator.api.cel.faults import Diagnostic
+from orchestrator.api.cel.diagnostics import Diagnostic
 from orchestrator.api.cel.library import FUNCTIONS
-from orchestrator.api.cel.library.declaring import Overload
+from orchestrator.api.cel.library.overloads import Overload
 from orchestrator.api.cel.names import RESERVED
 from orchestrator.api.cel.tree import (
     Call,
@@ -41,7 +41,7 @@ from orchestrator.api.cel.types import (
     optional_of,
     unwrap_optional_type,
 )
-from orchestrator.api.cel.typing import Bindings, pick_most_general, substitute_parameters, unify_all, unify_types
+from orchestrator.api.cel.unification import Bindings, pick_most_general, substitute_parameters, unify_all, unify_types
 from orchestrator.api.cel.values import runtime_type
 
 PATCH_FIELDS = {"op": STRING, "path": STRING, "from": STRING, "value": DYN}

@@ -11,8 +11,8 @@ from __future__ import annotations
 from typing import Any
 
 from orchestrator.api.cel.calls import MAX_COST, compile_call
-from orchestrator.api.cel.charges import compute_comparison_cost
 from orchestrator.api.cel.code import CompiledNode, EvaluationFrame, Evaluator, compile_constant
+from orchestrator.api.cel.comprehensions import PENDING, compile_comprehension
 from orchestrator.api.cel.errors import (
     EVALUATION_ERRORS,
     CelError,
@@ -20,10 +20,10 @@ from orchestrator.api.cel.errors import (
     EvaluationError,
     build_no_overload_error,
 )
-from orchestrator.api.cel.folds import PENDING, compile_comprehension
 from orchestrator.api.cel.library.conversions import CONVERTING
 from orchestrator.api.cel.library.patterns import compile_regex
 from orchestrator.api.cel.names import unescape_field_name
+from orchestrator.api.cel.runtime_costs import compute_comparison_cost
 from orchestrator.api.cel.tree import (
     Call,
     Comprehension,

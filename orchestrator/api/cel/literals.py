@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
+from orchestrator.api.cel.diagnostics import Diagnostic
 from orchestrator.api.cel.errors import EvaluationError
-from orchestrator.api.cel.faults import Diagnostic
 from orchestrator.api.cel.library.formatting import ACCEPTED, describe_clause_mismatch, parse_clauses
 from orchestrator.api.cel.library.patterns import compile_regex
 from orchestrator.api.cel.library.times import parse_duration, parse_timestamp

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
+from orchestrator.api.cel.diagnostics import NO_POSITION, Diagnostic, format_diagnostics
 from orchestrator.api.cel.errors import CelError
-from orchestrator.api.cel.faults import NO_POSITION, Diagnostic, format_diagnostics
 from orchestrator.api.cel.macros import MACROS, MacroError, expand_bind
 from orchestrator.api.cel.names import RESERVED
 from orchestrator.api.cel.tokens import Token, parse_literal, tokenize

@@ -8,8 +8,8 @@ from orchestrator.api.cel.calls import MAX_COST
 from orchestrator.api.cel.checker import Environment, TypeChecker
 from orchestrator.api.cel.code import Evaluator
 from orchestrator.api.cel.compiler import Compiler
+from orchestrator.api.cel.diagnostics import NO_POSITION, Diagnostic, format_diagnostics
 from orchestrator.api.cel.errors import EVALUATION_ERRORS, CelError, CostExceeded, describe_evaluation_error
-from orchestrator.api.cel.faults import NO_POSITION, Diagnostic, format_diagnostics
 from orchestrator.api.cel.literals import check_constant_arguments, check_homogeneous_literal
 from orchestrator.api.cel.parser import MAX_DEPTH, parse
 from orchestrator.api.cel.tree import Node

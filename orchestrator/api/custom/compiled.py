@@ -17,8 +17,8 @@ from orchestrator.api.custom.normalizing import Normalize, build_normalizer, has
 from orchestrator.api.custom.printing import build_printer_columns
 from orchestrator.api.custom.rule_fields import has_rules
 from orchestrator.api.custom.scaling import scale_errors
-from orchestrator.api.custom.structural import ABSENT, has_unique_lists, validate_unique_lists, validate_value
-from orchestrator.api.openapi_types import build_type_from_openapi
+from orchestrator.api.custom.value_validation import ABSENT, has_unique_lists, validate_unique_lists, validate_value
+from orchestrator.api.openapi.custom_types import build_type_from_openapi
 from orchestrator.api.schema import Type
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from orchestrator.api.custom.compiled import CompiledSchema
-from orchestrator.api.custom.declaration import REVIEW_VERSIONS
+from orchestrator.api.custom.definition_validation import REVIEW_VERSIONS
 from orchestrator.api.discovery import version_sort_key
 from orchestrator.api.schema import Resource, Subresource, Type
 from orchestrator.api.strategy import Rules

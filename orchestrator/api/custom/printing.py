@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from orchestrator.api.cells import AGE, NAME, build_name_age_row, name_of
+from orchestrator.api.table_cells import AGE, NAME, build_name_age_row, name_of
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.jsonpath import PathError, find, format_value
 from orchestrator.apimachinery.tables import Column

@@ -7,7 +7,7 @@ from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, invalid
-from orchestrator.apimachinery.strategic_patch import format_go_value
+from orchestrator.apimachinery.patch.strategic_patch import format_go_value
 
 MAX_REPLICAS = (1 << 31) - 1
 """A Scale holds its replicas in 32 bits."""

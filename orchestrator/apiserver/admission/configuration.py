@@ -14,7 +14,7 @@ from orchestrator.apiserver.admission.pod_security.policy import (
     SecurityPolicy,
     policy_of,
 )
-from orchestrator.apiserver.documents import raise_config_errors, read_config_file
+from orchestrator.apiserver.config_files import raise_config_errors, read_config_file
 
 API_VERSION = "apiserver.config.k8s.io/v1"
 POD_SECURITY = "pod-security.admission.config.k8s.io/v1"

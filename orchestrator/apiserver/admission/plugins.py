@@ -23,11 +23,11 @@ from orchestrator.apiserver.admission.runtime_class import check_overhead, set_r
 from orchestrator.apiserver.admission.service_account import set_service_account
 from orchestrator.apiserver.admission.storage_class import set_storage_class
 from orchestrator.apiserver.admission.tolerations import add_default_tolerations
-from orchestrator.apiserver.authorizer import Authorizer
+from orchestrator.apiserver.authorization.authorizer import Authorizer
+from orchestrator.apiserver.authorization.nodes.restriction import NodeRestriction
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.mirror import ObjectMirror
-from orchestrator.apiserver.nodes.restriction import NodeRestriction
-from orchestrator.apiserver.special.resize import check_resize_fits_node
+from orchestrator.apiserver.registry.resize import check_resize_fits_node
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.apiserver.writes.write import Operation, Write
 

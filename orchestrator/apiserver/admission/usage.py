@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orchestrator.api.devices.allocation import quota_usage
+from orchestrator.api.groups.devices.allocation import quota_usage
 from orchestrator.api.quota_scopes import is_in_quota_scope
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object

@@ -9,8 +9,8 @@ import msgspec
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.admission.webhooks.client import describe_call_error
+from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.admission.webhooks.endpoints import EndpointResolver
-from orchestrator.apiserver.admission.webhooks.refusals import CallFailed
 from orchestrator.apiserver.aggregation.connections import fetch_as_user, format_server_url
 from orchestrator.apiserver.aggregation.definition import AggregatedServer
 from orchestrator.apiserver.aggregation.discovery import ResourceList, build_discovery_entries

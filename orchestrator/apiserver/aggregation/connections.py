@@ -12,11 +12,11 @@ from urllib.parse import quote
 from multidict import CIMultiDict
 
 from orchestrator.apiserver.admission.webhooks.client import new_tls_context
-from orchestrator.apiserver.admission.webhooks.refusals import CallFailed
+from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.aggregation.definition import AggregatedServer
 from orchestrator.apiserver.aggregation.front_proxy import EXTRA, GROUP, UID, USER, FrontProxy
-from orchestrator.apiserver.self_issued import trust_self_issued
 from orchestrator.client.protocol import Identity
+from orchestrator.pki.self_issued import trust_self_issued
 
 if TYPE_CHECKING:
     import aiohttp

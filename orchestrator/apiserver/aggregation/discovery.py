@@ -7,8 +7,8 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.api.apiregistration import CUSTOM_PRIORITY, GROUP_PRIORITIES
 from orchestrator.api.discovery import version_sort_key
+from orchestrator.api.groups.apiregistration import CUSTOM_PRIORITY, GROUP_PRIORITIES
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.aggregation.definition import AggregatedApi
 

@@ -7,10 +7,10 @@ from yarl import URL
 
 from actors import Actor
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.admission.webhooks.refusals import CallFailed
+from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.aggregation.connections import set_identity_headers, tls_context
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
-from orchestrator.apiserver.door_messages import FoundServer
+from orchestrator.apiserver.frontend_messages import FoundServer
 from orchestrator.apiserver.http.paths import NAMESPACE_SUBRESOURCES
 from orchestrator.apiserver.streaming.forward import relay_request
 from orchestrator.apiserver.streaming.headers import request_headers

@@ -7,15 +7,15 @@ from collections.abc import Collection, Sequence
 import orjson
 
 from actors import Context, Ref
-from orchestrator.api import openapi_protobuf
+from orchestrator.api.openapi import protobuf as openapi_protobuf
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.admission.webhooks.refusals import CallFailed
+from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.aggregation.checks import CHECKER
 from orchestrator.apiserver.aggregation.connections import fetch_as_user
 from orchestrator.apiserver.aggregation.definition import AggregatedApi
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
-from orchestrator.apiserver.door_messages import FindServer, FoundServer, ServerRequest
-from orchestrator.apiserver.http.plain import Document, build_tagged_document, wants_protobuf
+from orchestrator.apiserver.frontend_messages import FindServer, FoundServer, ServerRequest
+from orchestrator.apiserver.http.server_documents import Document, build_tagged_document, wants_protobuf
 from orchestrator.client.protocol import Target
 
 PATH = "/openapi/v2"

@@ -12,10 +12,10 @@ from actors import Clock, Ref
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.admission.webhooks.client import describe_call_error
-from orchestrator.apiserver.admission.webhooks.refusals import CallFailed
+from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.aggregation.connections import fetch_as_user
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
-from orchestrator.apiserver.door_messages import FindServer, FoundServer, ServerRequest
+from orchestrator.apiserver.frontend_messages import FindServer, FoundServer, ServerRequest
 from orchestrator.client.protocol import Identity, Target
 
 READ_SECONDS = 10.0

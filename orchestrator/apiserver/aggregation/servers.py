@@ -12,20 +12,20 @@ from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 
 from actors import Context
-from orchestrator.api.apiregistration import GROUP
+from orchestrator.api.groups.apiregistration import GROUP
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
+from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.admission.webhooks.endpoints import EndpointResolver
-from orchestrator.apiserver.admission.webhooks.refusals import CallFailed
 from orchestrator.apiserver.aggregation.checks import CHECKER, AvailabilityResult, check_availability
 from orchestrator.apiserver.aggregation.definition import AggregatedApi, AggregatedServer, server_of
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
-from orchestrator.apiserver.authorizer import Authorizer
-from orchestrator.apiserver.door_messages import FindServer, FoundServer
+from orchestrator.apiserver.authorization.authorizer import Authorizer
+from orchestrator.apiserver.authorization.rbac import RequestAttributes
+from orchestrator.apiserver.frontend_messages import FindServer, FoundServer
 from orchestrator.apiserver.keys import object_key, split_key
 from orchestrator.apiserver.mirror import ObjectMirror
-from orchestrator.apiserver.rbac import RequestAttributes
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.client.kinds import APISERVICES
 from orchestrator.client.protocol import ApiRequest, Request, Response

@@ -14,10 +14,10 @@ from orchestrator.apiserver.audit.policy import AuditLevel
 from orchestrator.apiserver.audit.settings import AuditSettings
 from orchestrator.apiserver.audit.stages import COMPLETE, RECEIVED, STARTED
 from orchestrator.apiserver.audit.webhook import AuditWebhook
-from orchestrator.apiserver.authorizer import Authorizer, attributes_of, attributes_of_target
-from orchestrator.apiserver.door_messages import ReportAuditStage
+from orchestrator.apiserver.authorization.authorizer import Authorizer, attributes_of, attributes_of_target
+from orchestrator.apiserver.authorization.rbac import RequestAttributes
+from orchestrator.apiserver.frontend_messages import ReportAuditStage
 from orchestrator.apiserver.outbound import OutboundClient
-from orchestrator.apiserver.rbac import RequestAttributes
 from orchestrator.apiserver.writes.write import Write
 from orchestrator.client.protocol import Batch, Identity, Request, RequestOrigin, Response, Verb
 

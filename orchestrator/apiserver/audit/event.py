@@ -12,7 +12,7 @@ import orjson
 from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
 from orchestrator.apiserver.audit.log import EventEncoder
 from orchestrator.apiserver.audit.policy import AuditDecision, AuditLevel
-from orchestrator.apiserver.rbac import RequestAttributes
+from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.client.protocol import Identity, RequestOrigin, Response
 
 MAX_AGENT = 1024

@@ -9,8 +9,8 @@ from pathlib import Path
 import msgspec
 
 from orchestrator.apiserver.audit.stages import STAGES
-from orchestrator.apiserver.documents import raise_config_errors, read_config_file
-from orchestrator.apiserver.rbac import RequestAttributes
+from orchestrator.apiserver.authorization.rbac import RequestAttributes
+from orchestrator.apiserver.config_files import raise_config_errors, read_config_file
 from orchestrator.client.protocol import Identity
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from orchestrator.apiserver.audit.policy import Policy
-from orchestrator.apiserver.service import WebhookService
+from orchestrator.apiserver.webhook_service import WebhookService
 
 
 @dataclass(frozen=True, slots=True)

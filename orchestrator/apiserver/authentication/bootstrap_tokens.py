@@ -10,7 +10,7 @@ from collections.abc import Mapping
 
 from actors import Clock
 from orchestrator.apimachinery.timestamps import parse_time
-from orchestrator.apiserver.authn import AUTHENTICATED, Unauthenticated
+from orchestrator.apiserver.authentication.authenticator import AUTHENTICATED, Unauthenticated
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.storage import StoreClient, encoded_of
 from orchestrator.client.protocol import Identity

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
+from orchestrator.apiserver.authentication.authenticator import AUTHENTICATED, Unauthenticated
 from orchestrator.apiserver.authentication.configuration import ClaimMapping as Rule
 from orchestrator.apiserver.authentication.configuration import JwtAuthenticatorConfig, compile_expression
-from orchestrator.apiserver.authn import AUTHENTICATED, Unauthenticated
 from orchestrator.client.protocol import Identity
 
 if TYPE_CHECKING:

@@ -17,7 +17,7 @@ import msgspec
 
 from orchestrator.api.cel.dynamic import compile_dynamic
 from orchestrator.api.cel.errors import CelError
-from orchestrator.apiserver.documents import raise_config_errors, read_config_file
+from orchestrator.apiserver.config_files import raise_config_errors, read_config_file
 
 if TYPE_CHECKING:
     from orchestrator.api.cel.program import Program

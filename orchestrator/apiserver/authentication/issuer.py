@@ -8,9 +8,9 @@ from typing import Any
 
 from actors import Clock
 from orchestrator.apiserver.admission.webhooks.client import tls_context
+from orchestrator.apiserver.authentication.authenticator import Unauthenticated
 from orchestrator.apiserver.authentication.claims import ClaimMapper
 from orchestrator.apiserver.authentication.configuration import JwtAuthenticatorConfig
-from orchestrator.apiserver.authn import Unauthenticated
 from orchestrator.apiserver.outbound import CallError, OutboundClient
 from orchestrator.client.protocol import Identity
 

@@ -8,9 +8,9 @@ from collections import OrderedDict
 import msgspec
 
 from actors import Clock
-from orchestrator.apiserver.authn import AUTHENTICATED, Unauthenticated
+from orchestrator.apiserver.authentication.authenticator import AUTHENTICATED, Unauthenticated
 from orchestrator.apiserver.outbound import CallError, OutboundClient
-from orchestrator.apiserver.service import WebhookService
+from orchestrator.apiserver.webhook_service import WebhookService
 from orchestrator.client.protocol import Identity
 
 MAX_CACHED_RESPONSES = 4096

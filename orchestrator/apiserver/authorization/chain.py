@@ -6,9 +6,9 @@ from collections.abc import Callable, Mapping, Sequence
 
 from actors import Clock
 from orchestrator.apiserver.authorization.configuration import Authorizers
+from orchestrator.apiserver.authorization.rbac import SUPERUSERS, RequestAttributes
 from orchestrator.apiserver.authorization.webhook import NO_OPINION, AuthorizerDecision, WebhookAuthorizer
 from orchestrator.apiserver.outbound import OutboundClient
-from orchestrator.apiserver.rbac import SUPERUSERS, RequestAttributes
 from orchestrator.client.protocol import Identity
 
 Decide = Callable[[Identity, RequestAttributes], str | None]

@@ -15,8 +15,8 @@ from orchestrator.api.cel.dynamic import compile_dynamic
 from orchestrator.api.cel.errors import CelError
 from orchestrator.apimachinery.durations import parse_go_duration
 from orchestrator.apimachinery.names import check_dns_subdomain
-from orchestrator.apiserver.documents import raise_config_errors, read_config_file
-from orchestrator.apiserver.service import WebhookService, read_service
+from orchestrator.apiserver.config_files import raise_config_errors, read_config_file
+from orchestrator.apiserver.webhook_service import WebhookService, read_service
 
 if TYPE_CHECKING:
     from orchestrator.api.cel.program import Program

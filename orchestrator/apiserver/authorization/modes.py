@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from orchestrator.apiserver.authorization.configuration import MODES, WEBHOOK, Authorizers, WebhookAuthorizerSettings
-from orchestrator.apiserver.service import read_service
+from orchestrator.apiserver.webhook_service import read_service
 
 TIMEOUT_SECONDS = 30.0
 

@@ -16,8 +16,8 @@ from actors import Clock
 from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.authorization.configuration import WebhookAuthorizerSettings
+from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.outbound import CallError, OutboundClient
-from orchestrator.apiserver.rbac import RequestAttributes
 from orchestrator.client.protocol import Identity
 
 MAX_CACHED_DECISIONS = 8192

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orchestrator.api.apiregistration import build_built_in_api_services
+from orchestrator.api.groups.apiregistration import build_built_in_api_services
 from orchestrator.apimachinery.addresses import parse_networks
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.aggregation.front_proxy import build_auth_config_data

@@ -6,8 +6,8 @@ Source: ``auth/rbac/reconciliation`` in kubernetes/component-helpers.
 from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apiserver.authorization.rbac import PolicyRule, find_uncovered_permissions, subject_key
 from orchestrator.apiserver.bootstrap.roles import AUTO_UPDATE, RBAC
-from orchestrator.apiserver.rbac import PolicyRule, find_uncovered_permissions, subject_key
 
 FORMER_AUTO_UPDATE = f"{RBAC}/autoupdate"
 """The key that earlier releases wrote in place of ``AUTO_UPDATE``. Users may have set it to "false"."""

@@ -15,7 +15,7 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object, encode
 from orchestrator.apiserver.admission.webhooks.client import WebhookClient
 from orchestrator.apiserver.admission.webhooks.configurations import WebhookAddress
-from orchestrator.apiserver.admission.webhooks.refusals import CallFailed
+from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.conversion.review import (
     UNKNOWN_VERSION,
     ConversionFailed,

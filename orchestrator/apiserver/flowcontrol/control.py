@@ -10,10 +10,10 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.flowcontrol.levels import PriorityLevel, PriorityLevelSet
 from orchestrator.apiserver.flowcontrol.schemas import FlowSchema, match_flow_schema, read_schema
 from orchestrator.apiserver.mirror import ObjectMirror
-from orchestrator.apiserver.rbac import RequestAttributes
 from orchestrator.client.protocol import Identity
 
 GROUP = "flowcontrol.apiserver.k8s.io"

@@ -18,7 +18,7 @@ from orchestrator.apimachinery.encoded import Object
 
 WAIT_SECONDS = 15.0
 """How long a request waits for a seat: a quarter of its timeout, as in Kubernetes."""
-SeatFuture = asyncio.Future["Level"]
+SeatFuture = asyncio.Future["PriorityLevel"]
 """The future of a queued request. Its result is the level whose seat the request gets."""
 
 

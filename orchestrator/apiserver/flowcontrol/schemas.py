@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.rbac import RequestAttributes, path_matches
+from orchestrator.apiserver.authorization.rbac import RequestAttributes, path_matches
 from orchestrator.client.protocol import Identity
 
 ACCOUNT = "system:serviceaccount:"

@@ -7,7 +7,7 @@ from urllib.parse import unquote
 from aiohttp import web
 
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.door_messages import FindServer
+from orchestrator.apiserver.frontend_messages import FindServer
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.query import parse_boolean
 from orchestrator.apiserver.http.routing import Exchange

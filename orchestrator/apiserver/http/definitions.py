@@ -8,7 +8,7 @@ from actors import ActorError, Context, Ref
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import Resource, load_schema
 from orchestrator.apiserver.aggregation.definition import AggregatedApi
-from orchestrator.apiserver.door_messages import DEFINE_SECONDS, DefinitionsReply, GetDefinitions, ServerRequest
+from orchestrator.apiserver.frontend_messages import DEFINE_SECONDS, DefinitionsReply, GetDefinitions, ServerRequest
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.streams import OpenStreams
 from orchestrator.client.protocol import Target

@@ -9,10 +9,10 @@ from aiohttp import web
 
 from actors import Clock, Ref
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.authn import certificate_identity
-from orchestrator.apiserver.door_messages import Authenticate, ServerRequest
-from orchestrator.apiserver.http.credentials import impersonated_extra, websocket_token
-from orchestrator.apiserver.http.visit import CURRENT
+from orchestrator.apiserver.authentication.authenticator import certificate_identity
+from orchestrator.apiserver.authentication.credentials import impersonated_extra, websocket_token
+from orchestrator.apiserver.frontend_messages import Authenticate, ServerRequest
+from orchestrator.apiserver.http.audit import CURRENT
 from orchestrator.client.protocol import Identity
 
 MAX_TOKENS = 4096

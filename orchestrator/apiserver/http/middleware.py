@@ -6,13 +6,13 @@ from aiohttp import web
 
 from actors import ActorError, AskTimeout
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.door_messages import Authorize
-from orchestrator.apiserver.http.answers import FLOW_HEADERS, ResponseFormat, build_status_response
+from orchestrator.apiserver.frontend_messages import Authorize
+from orchestrator.apiserver.http.audit import CLIENT_GONE, RequestAuditState, audit_request_received, await_and_audit
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS, parse_timeout
+from orchestrator.apiserver.http.encoding.negotiation import JSON, MediaType
+from orchestrator.apiserver.http.encoding.responses import FLOW_HEADERS, ResponseFormat, build_status_response
 from orchestrator.apiserver.http.identity import CallerAuthenticator
-from orchestrator.apiserver.http.negotiation import JSON, MediaType
 from orchestrator.apiserver.http.routing import Exchange, Handler
-from orchestrator.apiserver.http.visit import CLIENT_GONE, RequestAuditState, audit_request_received, await_and_audit
 
 DEFAULT_VIEW = ResponseFormat(MediaType(JSON))
 PRETTY_VIEW = ResponseFormat(MediaType(JSON), pretty=True)

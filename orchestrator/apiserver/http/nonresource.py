@@ -11,14 +11,17 @@ from aiohttp import web
 from actors import ActorError
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.door_messages import FetchServerInfo
+from orchestrator.apiserver.exposition import encode_metrics
+from orchestrator.apiserver.frontend_messages import FetchServerInfo
 from orchestrator.apiserver.http.aggregated import forward_if_aggregated
-from orchestrator.apiserver.http.answers import ResponseFormat, build_document_response
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
-from orchestrator.apiserver.http.measures import RequestMetrics, collect_actor_metrics, collect_flow_control_metrics
+from orchestrator.apiserver.http.encoding.negotiation import JSON, MediaType
+from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_document_response
+from orchestrator.apiserver.http.metrics import RequestMetrics, collect_actor_metrics, collect_flow_control_metrics
 from orchestrator.apiserver.http.middleware import DEFAULT_VIEW
-from orchestrator.apiserver.http.negotiation import JSON, MediaType
-from orchestrator.apiserver.http.plain import (
+from orchestrator.apiserver.http.query import parse_boolean
+from orchestrator.apiserver.http.routing import Exchange, ServerState
+from orchestrator.apiserver.http.server_documents import (
     METRICS_TEXT,
     Document,
     find_api_document,
@@ -27,9 +30,6 @@ from orchestrator.apiserver.http.plain import (
     process_metrics,
     respond_with_document,
 )
-from orchestrator.apiserver.http.query import parse_boolean
-from orchestrator.apiserver.http.routing import Exchange, ServerState
-from orchestrator.apiserver.kubelets.exposition import encode_metrics
 
 if TYPE_CHECKING:
     from orchestrator.apiserver.aggregation.openapi import OpenApiAggregator

@@ -15,7 +15,7 @@ from aiohttp import web
 from actors import Actor, Ref
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.door_messages import ServerRequest
+from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.apiserver.http.definitions import CatalogReplica
 from orchestrator.apiserver.http.paths import ResourcePath, parse_resource_path
 from orchestrator.client.protocol import Identity

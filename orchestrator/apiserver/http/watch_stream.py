@@ -10,14 +10,14 @@ from aiohttp import web
 
 from actors import Actor, LoopClock, Mailbox, Ref, temporary
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.door_messages import ServerRequest
-from orchestrator.apiserver.http.answers import FLOW_HEADERS, ResponseFormat
-from orchestrator.apiserver.http.binary import WATCH_TYPE, ProtobufFrameWriter
+from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
-from orchestrator.apiserver.http.negotiation import JSON, PROTOBUF
-from orchestrator.apiserver.http.sockets import is_websocket, send_lines
+from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF
+from orchestrator.apiserver.http.encoding.protobuf import WATCH_TYPE, ProtobufFrameWriter
+from orchestrator.apiserver.http.encoding.responses import FLOW_HEADERS, ResponseFormat
 from orchestrator.apiserver.http.streams import OpenStreams
 from orchestrator.apiserver.http.watching import CREDIT_FRAMES, Stream, WatchEventEncoder, WatchWriter, status_line
+from orchestrator.apiserver.http.websocket_streams import is_websocket, send_lines
 from orchestrator.client.client import decode_status
 from orchestrator.client.protocol import ApiRequest, Response
 

@@ -17,10 +17,10 @@ from actors import Actor, Ref
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object
-from orchestrator.apiserver.door_messages import ServerRequest
-from orchestrator.apiserver.http.answers import ResponseFormat
-from orchestrator.apiserver.http.jsoncache import JsonCache
-from orchestrator.apiserver.http.tables import partial_of, table_of
+from orchestrator.apiserver.frontend_messages import ServerRequest
+from orchestrator.apiserver.http.encoding.json_cache import JsonCache
+from orchestrator.apiserver.http.encoding.responses import ResponseFormat
+from orchestrator.apiserver.http.encoding.tables import partial_of, table_of
 from orchestrator.client.protocol import Response
 from orchestrator.store.protocol import Event, Refusal, Unwatch, WatchCredit, WatchEnded, WatchFrame
 

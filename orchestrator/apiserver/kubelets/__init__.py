@@ -5,6 +5,7 @@
   kubelet measures, in the format of ``exposition``.
 - ``port`` is the actor that listens for one node; ``access`` authenticates and authorizes its clients.
 
-The API server's process does this for its nodes. Kubelets only answer messages (``orchestrator.client.node``), so they
-need no HTTP server, and a cluster without ports pays nothing for them.
+The API server's process does this for its nodes. Kubelets only answer messages
+(``orchestrator.client.nodes.sessions``), so they need no HTTP server, and a cluster without ports pays nothing for
+them.
 """

@@ -9,7 +9,7 @@ from __future__ import annotations
 from aiohttp import web
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.authn import certificate_identity
+from orchestrator.apiserver.authentication.authenticator import certificate_identity
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import Kind
 

@@ -10,8 +10,8 @@ from typing import NamedTuple
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
-from orchestrator.apiserver.kubelets.exposition import INODES, NANO, MetricFamily, encode_metrics
-from orchestrator.client.node_usage import (
+from orchestrator.apiserver.exposition import INODES, NANO, MetricFamily, encode_metrics
+from orchestrator.client.nodes.usage import (
     CgroupStats,
     ContainerUsage,
     InterfaceStats,

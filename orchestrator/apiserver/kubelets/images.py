@@ -11,9 +11,9 @@ from aiohttp import web
 from actors import Actor, Ref, Refused
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.streaming.sink import KubeletSession, translate_kubelet_error
-from orchestrator.client.node import SessionFinished
-from orchestrator.client.node_images import ListImages, LoadImages, NodeImageList, RemoveImage
 from orchestrator.client.node_requests import NodeRequest
+from orchestrator.client.nodes.images import ListImages, LoadImages, NodeImageList, RemoveImage
+from orchestrator.client.nodes.sessions import SessionFinished
 
 PATH = "podium/v1/images"
 REQUEST_SECONDS = 60.0

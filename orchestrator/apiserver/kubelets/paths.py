@@ -15,20 +15,20 @@ from actors import Actor, ActorError, Ref, Refused
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
-from orchestrator.apiserver.door_messages import Backend, PodLocation
-from orchestrator.apiserver.http.plain import METRICS_TEXT, process_metrics
+from orchestrator.apiserver.authorization.rbac import SUPERUSERS
+from orchestrator.apiserver.frontend_messages import Backend, PodLocation
+from orchestrator.apiserver.http.server_documents import METRICS_TEXT, process_metrics
 from orchestrator.apiserver.kubelets import images
 from orchestrator.apiserver.kubelets.container_metrics import container_metrics
 from orchestrator.apiserver.kubelets.pod_metrics import kubelet_metrics, resource_metrics
 from orchestrator.apiserver.kubelets.sessions import serve_session
 from orchestrator.apiserver.kubelets.summary import build_summary
-from orchestrator.apiserver.rbac import SUPERUSERS
 from orchestrator.apiserver.streaming.logs import stream_log
 from orchestrator.apiserver.streaming.ports import stream_port_forward
 from orchestrator.apiserver.streaming.remote import stream_remote_command
 from orchestrator.apiserver.streaming.sink import translate_kubelet_error
-from orchestrator.client.node_frames import SESSION_PATH, USAGE_PATH
-from orchestrator.client.node_usage import NodeStats, NodeUsage
+from orchestrator.client.nodes.frames import SESSION_PATH, USAGE_PATH
+from orchestrator.client.nodes.usage import NodeStats, NodeUsage
 from orchestrator.client.protocol import ApiRequest, Identity, Options, Request, Response, Target, Verb
 
 REQUEST_SECONDS = 60.0

@@ -6,8 +6,8 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.kubelets.exposition import NANO, MetricFamily, encode_metrics
-from orchestrator.client.node_usage import FilesystemStats, NodeUsage
+from orchestrator.apiserver.exposition import NANO, MetricFamily, encode_metrics
+from orchestrator.client.nodes.usage import FilesystemStats, NodeUsage
 
 CONTAINER = ("container", "pod", "namespace")
 POD = ("pod", "namespace")

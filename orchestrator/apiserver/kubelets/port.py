@@ -15,14 +15,14 @@ from aiohttp import web
 
 from actors import Actor, Exit, Ref, Tell
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.apiserver.door_messages import Backend
+from orchestrator.apiserver.frontend_messages import Backend
 from orchestrator.apiserver.http.closing import StoppableWebServer, abort_idle_connections, stop_accepting
 from orchestrator.apiserver.kubelets.access import check_kubelet_access
 from orchestrator.apiserver.kubelets.paths import serve_kubelet
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.protocol import ApiRequest
-from orchestrator.forwarding.http import ignore_disconnects
+from orchestrator.http.http import ignore_disconnects
 
 STOP_SECONDS = 1.0
 """How long open requests may still run when the actor stops."""

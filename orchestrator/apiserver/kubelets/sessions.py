@@ -10,8 +10,8 @@ from aiohttp import WSMsgType, web
 from actors import Actor, Ref
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.streaming.sink import KubeletSession
-from orchestrator.client.node import MAX_FRAME_BYTES, SessionFinished
-from orchestrator.client.node_frames import (
+from orchestrator.client.node_requests import NodeRequest
+from orchestrator.client.nodes.frames import (
     Begin,
     Begun,
     Declined,
@@ -22,7 +22,7 @@ from orchestrator.client.node_frames import (
     decode_frame,
     encode_frame,
 )
-from orchestrator.client.node_requests import NodeRequest
+from orchestrator.client.nodes.sessions import MAX_FRAME_BYTES, SessionFinished
 
 BEGIN_SECONDS = 10.0
 """How long the caller may take to send the first message, which describes the session."""

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apimachinery.timestamps import rfc3339
-from orchestrator.client.node_usage import (
+from orchestrator.client.nodes.usage import (
     ContainerUsage,
     FilesystemStats,
     InterfaceStats,

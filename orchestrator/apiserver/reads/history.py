@@ -12,8 +12,8 @@ from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject
-from orchestrator.apiserver.authorizer import Authorizer, attributes_of_target
-from orchestrator.apiserver.door_messages import History, PastVersion, ReadHistory
+from orchestrator.apiserver.authorization.authorizer import Authorizer, attributes_of_target
+from orchestrator.apiserver.frontend_messages import History, PastVersion, ReadHistory
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.storage import STORE_SECONDS, StoreClient
 from orchestrator.apiserver.versions import convert_stored_object, get_conversion

@@ -9,7 +9,7 @@ from actors import Ref, Refused
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.durations import parse_duration_with_days
 from orchestrator.apimachinery.timestamps import parse_time
-from orchestrator.apiserver.door_messages import FoundRevision
+from orchestrator.apiserver.frontend_messages import FoundRevision
 from orchestrator.apiserver.storage import STORE_SECONDS, StoreClient
 from orchestrator.store.archive.protocol import NOT_KEPT, UNUSABLE, FindHistoryPoint, HistoryPoint, RecorderRequest
 from orchestrator.store.protocol import GetReply, HistoryRead, RangeReply, StoreRequest

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from actors import Ref
 from orchestrator.api.custom.catalog import ResourceCatalog
-from orchestrator.apiserver.authorizer import Authorizer, attributes_of_target
-from orchestrator.apiserver.door_messages import PastChange, ReadTimeline, Timeline
+from orchestrator.apiserver.authorization.authorizer import Authorizer, attributes_of_target
+from orchestrator.apiserver.frontend_messages import PastChange, ReadTimeline, Timeline
 from orchestrator.apiserver.keys import resource_prefix, split_key
 from orchestrator.apiserver.reads.history import origin_of, query_history
 from orchestrator.apiserver.storage import StoreClient

@@ -1,8 +1,8 @@
 """Streams between a client and a pod: logs, exec, attach, port-forward.
 
 ``routes`` has the HTTP handlers. A handler finds the pod's kubelet through the API server (``locate``), opens a session
-there with the messages of ``orchestrator.client.node`` and forwards bytes. ``sink`` is the API server's end of a
-session; ``logs``, ``remote`` (exec, attach) and ``ports`` implement the protocols towards the client;
+there with the messages of ``orchestrator.client.nodes.sessions`` and forwards bytes. ``sink`` is the API server's end
+of a session; ``logs``, ``remote`` (exec, attach) and ``ports`` implement the protocols towards the client;
 ``forwarding.spdy`` is the framing of older clients and of port-forward. The flow control of a session limits the
 buffered data.
 

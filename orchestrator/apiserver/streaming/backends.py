@@ -14,11 +14,11 @@ from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, encode_part
 from orchestrator.apimachinery.quoting import quote
-from orchestrator.apiserver.authorizer import Authorizer
+from orchestrator.apiserver.authorization.authorizer import Authorizer
+from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.call import Call
-from orchestrator.apiserver.door_messages import Backend, FindBackend
+from orchestrator.apiserver.frontend_messages import Backend, FindBackend
 from orchestrator.apiserver.keys import list_prefix, object_key
-from orchestrator.apiserver.rbac import RequestAttributes
 from orchestrator.apiserver.storage import StoreClient, encoded_of
 from orchestrator.apiserver.streaming.addresses import (
     NOT_ALLOWED,

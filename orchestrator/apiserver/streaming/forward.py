@@ -18,12 +18,12 @@ from yarl import URL
 from actors import Actor
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.admission.webhooks.client import describe_call_error
-from orchestrator.apiserver.door_messages import Backend
+from orchestrator.apiserver.frontend_messages import Backend
 from orchestrator.apiserver.streaming.addresses import UNREACHABLE
 from orchestrator.apiserver.streaming.headers import request_headers, response_headers, switching_headers
 from orchestrator.apiserver.streaming.links import MAX_HTML_BYTES, LinkRewriter
-from orchestrator.forwarding.headers import upgrade_protocol
-from orchestrator.forwarding.http import AUTO_HEADERS, make_session, send_100_continue, tunnel_upgrade
+from orchestrator.http.headers import upgrade_protocol
+from orchestrator.http.http import AUTO_HEADERS, make_session, send_100_continue, tunnel_upgrade
 
 CONNECT_SECONDS = 30.0
 UNESCAPED = "/$&+,:;=@~"

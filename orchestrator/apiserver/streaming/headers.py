@@ -6,12 +6,7 @@ from collections.abc import Mapping
 
 from multidict import CIMultiDict, CIMultiDictProxy
 
-from orchestrator.forwarding.headers import (
-    add_upgrade_headers,
-    extend_forwarded_for,
-    strip_hop_by_hop,
-    upgrade_protocol,
-)
+from orchestrator.http.headers import add_upgrade_headers, extend_forwarded_for, strip_hop_by_hop, upgrade_protocol
 
 CREDENTIALS = "Authorization"
 TOKEN_PROTOCOL = "base64url.bearer.authorization.k8s.io."

@@ -9,11 +9,11 @@ from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, encode_part
-from orchestrator.apiserver.authorizer import Authorizer
+from orchestrator.apiserver.authorization.authorizer import Authorizer
+from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.call import Call
-from orchestrator.apiserver.door_messages import LocatePod, PodLocation
+from orchestrator.apiserver.frontend_messages import LocatePod, PodLocation
 from orchestrator.apiserver.keys import object_key
-from orchestrator.apiserver.rbac import RequestAttributes
 from orchestrator.apiserver.storage import StoreClient, encoded_of
 from orchestrator.apiserver.writes.write import Admit, Operation, WriteAction
 from orchestrator.client.node_requests import NodeRequest

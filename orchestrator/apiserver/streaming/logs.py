@@ -9,12 +9,12 @@ from aiohttp import web
 from actors import Actor
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.meta import parse_time
-from orchestrator.apiserver.door_messages import PodLocation
+from orchestrator.apiserver.frontend_messages import PodLocation
 from orchestrator.apiserver.http.query import parse_boolean, parse_integer
-from orchestrator.apiserver.http.sockets import is_websocket, send_chunks
 from orchestrator.apiserver.http.watching import Stream
+from orchestrator.apiserver.http.websocket_streams import is_websocket, send_chunks
 from orchestrator.apiserver.streaming.sink import KubeletSession
-from orchestrator.client.node import OpenLog, SessionFinished
+from orchestrator.client.nodes.sessions import OpenLog, SessionFinished
 
 STREAMS = ("All", "Stdout", "Stderr")
 

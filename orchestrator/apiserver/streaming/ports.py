@@ -10,11 +10,11 @@ from aiohttp import WSMsgType, web
 
 from actors import Actor
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.door_messages import PodLocation
+from orchestrator.apiserver.frontend_messages import PodLocation
 from orchestrator.apiserver.streaming.sink import KubeletSession
 from orchestrator.apiserver.streaming.upgraded import UPGRADE_REQUIRED, UpgradedConnection, is_spdy, negotiate_protocol
-from orchestrator.client.node import OpenPort, SessionFinished
-from orchestrator.forwarding.spdy import (
+from orchestrator.client.nodes.sessions import OpenPort, SessionFinished
+from orchestrator.http.spdy import (
     DataReceived,
     GoAwayReceived,
     PingReceived,

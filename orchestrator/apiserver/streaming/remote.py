@@ -17,12 +17,12 @@ from aiohttp import WSMsgType, web
 from actors import Actor
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.door_messages import PodLocation
-from orchestrator.apiserver.streaming.program import NAMES, build_exit_status, build_open_message
+from orchestrator.apiserver.frontend_messages import PodLocation
+from orchestrator.apiserver.streaming.exec_attach import NAMES, build_exit_status, build_open_message
 from orchestrator.apiserver.streaming.remote_spdy import stream_spdy
 from orchestrator.apiserver.streaming.sink import KubeletSession
 from orchestrator.apiserver.streaming.upgraded import UPGRADE_REQUIRED, is_spdy
-from orchestrator.client.node import SessionFinished
+from orchestrator.client.nodes.sessions import SessionFinished
 
 STDIN, STDOUT, STDERR, ERROR, RESIZE, CLOSE = 0, 1, 2, 3, 4, 255
 PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io", "channel.k8s.io", "base64.channel.k8s.io")

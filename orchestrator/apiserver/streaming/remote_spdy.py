@@ -14,19 +14,12 @@ from aiohttp import web
 from actors import Actor
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.door_messages import PodLocation
-from orchestrator.apiserver.streaming.program import NAMES, build_exit_status, build_open_message
+from orchestrator.apiserver.frontend_messages import PodLocation
+from orchestrator.apiserver.streaming.exec_attach import NAMES, build_exit_status, build_open_message
 from orchestrator.apiserver.streaming.sink import KubeletSession
 from orchestrator.apiserver.streaming.upgraded import UpgradedConnection, negotiate_protocol
-from orchestrator.client.node import OpenAttach, OpenExec, SessionFinished
-from orchestrator.forwarding.spdy import (
-    DataReceived,
-    PingReceived,
-    SpdyConnection,
-    SpdyError,
-    StreamOpened,
-    StreamReset,
-)
+from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, SessionFinished
+from orchestrator.http.spdy import DataReceived, PingReceived, SpdyConnection, SpdyError, StreamOpened, StreamReset
 
 PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io", "v3.channel.k8s.io", "v2.channel.k8s.io", "channel.k8s.io")
 SIZED = PROTOCOLS[:3]

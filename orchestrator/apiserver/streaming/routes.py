@@ -7,19 +7,19 @@ from urllib.parse import quote as url_quote
 from aiohttp import web
 
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.door_messages import FindBackend, LocatePod, PodLocation
+from orchestrator.apiserver.frontend_messages import FindBackend, LocatePod, PodLocation
+from orchestrator.apiserver.http.audit import audit_request_received, audit_response_started
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.paths import parse_resource_path
 from orchestrator.apiserver.http.routing import ANY_METHOD, Access, Exchange, Route
 from orchestrator.apiserver.http.verbs import PROXIED
-from orchestrator.apiserver.http.visit import audit_request_received, audit_response_started
 from orchestrator.apiserver.kubelets.paths import serve_kubelet
+from orchestrator.apiserver.streaming.exec_attach import connect_options
 from orchestrator.apiserver.streaming.forward import forward_to_backend
 from orchestrator.apiserver.streaming.logs import stream_log
 from orchestrator.apiserver.streaming.ports import stream_port_forward
-from orchestrator.apiserver.streaming.program import connect_options
 from orchestrator.apiserver.streaming.remote import stream_remote_command
-from orchestrator.forwarding.headers import upgrade_protocol
+from orchestrator.http.headers import upgrade_protocol
 
 
 async def serve_log(exchange: Exchange) -> web.StreamResponse:

@@ -7,7 +7,9 @@ from typing import Any, assert_never
 
 from actors import Actor, Ask, AskTimeout, Down, Mailbox, MailboxFull, Ref, Refused, Tell, temporary
 from orchestrator.apimachinery import errors
-from orchestrator.client.node import (
+from orchestrator.client.node_requests import NodeRequest
+from orchestrator.client.nodes.images import LoadImages
+from orchestrator.client.nodes.sessions import (
     INPUT_CREDIT,
     MAX_FRAME_BYTES,
     OUTPUT_CREDIT,
@@ -26,8 +28,6 @@ from orchestrator.client.node import (
     SessionOpened,
     SessionOutput,
 )
-from orchestrator.client.node_images import LoadImages
-from orchestrator.client.node_requests import NodeRequest
 
 OPEN_SECONDS = 30.0
 MAILBOX_FRAMES = OUTPUT_CREDIT * 2

@@ -8,8 +8,8 @@ from typing import Any, Self, cast
 from aiohttp import web
 
 from orchestrator.apimachinery import errors
-from orchestrator.forwarding.headers import upgrade_protocol
-from orchestrator.forwarding.switched import BUFFER_BYTES, EarlyDataCollector, HijackedConnection
+from orchestrator.http.headers import upgrade_protocol
+from orchestrator.http.tunnel import BUFFER_BYTES, EarlyDataCollector, HijackedConnection
 
 SPDY = "SPDY/3.1"
 UPGRADE_REQUIRED = "Upgrade request required: this server speaks WebSocket and SPDY/3.1"

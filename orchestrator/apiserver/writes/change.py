@@ -7,7 +7,7 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object, encode, encode_part
 from orchestrator.apiserver.objects import index_fields, rules_of
 from orchestrator.apiserver.storage import encoded_of
-from orchestrator.apiserver.writes.sameness import is_equal_ignoring_times
+from orchestrator.apiserver.writes.equality import is_equal_ignoring_times
 from orchestrator.apiserver.writes.write import Write, diff_parts
 from orchestrator.store.protocol import Change, Value
 

@@ -27,7 +27,7 @@ from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.retention import EventLeases
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.apiserver.versions import convert_stored_object
-from orchestrator.apiserver.writes.known import LastValueCache
+from orchestrator.apiserver.writes.last_value_cache import LastValueCache
 from orchestrator.apiserver.writes.write import Write
 from orchestrator.client.protocol import Response, ResponseDetail
 from orchestrator.store.protocol import Change, ChangeOutcome, ChangeResult

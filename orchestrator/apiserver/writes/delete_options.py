@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.api.check import check_and_prune
+from orchestrator.api.codec.type_check import check_and_prune
 from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.call import Call
-from orchestrator.apiserver.goword import TYPE_META, go_type_name
+from orchestrator.apiserver.go_types import TYPE_META, go_type_name
 from orchestrator.client.protocol import Options
 
 ORPHAN = "orphan"

@@ -6,19 +6,20 @@ from typing import Any
 
 import orjson
 
-from orchestrator.api.check import check_and_prune
+from orchestrator.api.codec.type_check import check_and_prune
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import CUSTOM_PATCH_TYPES, CustomResource
 from orchestrator.api.schema import Resource, Type
-from orchestrator.apimachinery import errors, json_patch, merge_patch, strategic_patch
+from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path, invalid
-from orchestrator.apimachinery.json_patch import PatchError, PatchFormatError
-from orchestrator.apimachinery.misfits import describe_type_mismatches
+from orchestrator.apimachinery.managed_fields.type_mismatches import describe_type_mismatches
+from orchestrator.apimachinery.patch import json_patch, merge_patch, strategic_patch
+from orchestrator.apimachinery.patch.json_patch import PatchError, PatchFormatError
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.call import Call
-from orchestrator.apiserver.goword import go_type_name
+from orchestrator.apiserver.go_types import go_type_name
 from orchestrator.apiserver.managed import server_side_apply, track_update_ownership
 from orchestrator.apiserver.objects import (
     STRICT,

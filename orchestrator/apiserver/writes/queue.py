@@ -19,13 +19,13 @@ from collections.abc import Iterable, Sequence
 
 from actors import Context
 from orchestrator.apimachinery import errors
-from orchestrator.apiserver.admission.needs import PrefetchRequest, build_prefetch_request, iter_prefetch_keys
+from orchestrator.apiserver.admission.prefetch import PrefetchRequest, build_prefetch_request, iter_prefetch_keys
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.storage import StoreClient
-from orchestrator.apiserver.writes.cache import WriteTemplateCache
 from orchestrator.apiserver.writes.commit import RETRY_SECONDS
-from orchestrator.apiserver.writes.known import LastValueCache
+from orchestrator.apiserver.writes.last_value_cache import LastValueCache
 from orchestrator.apiserver.writes.stages import WritePipeline
+from orchestrator.apiserver.writes.template_cache import WriteTemplateCache
 from orchestrator.apiserver.writes.write import Operation, Write
 from orchestrator.store.protocol import Value
 

@@ -21,23 +21,23 @@ from orchestrator.apimachinery.encoded import Object, encode
 from orchestrator.apimachinery.meta import generate_name, rfc3339
 from orchestrator.apiserver.admission.plugins import Plugin
 from orchestrator.apiserver.admission.quota import QuotaAdmission
-from orchestrator.apiserver.authorizer import is_restricted
+from orchestrator.apiserver.authorization.authorizer import is_restricted
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.conversion.converter import WebhookConverter
 from orchestrator.apiserver.conversion.views import prepare_views
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.objects import rules_of
-from orchestrator.apiserver.special.claim_status import is_claim_status
-from orchestrator.apiserver.special.ephemeral import keep_only_ephemeral_changes
-from orchestrator.apiserver.special.kinds import KindChecks
-from orchestrator.apiserver.special.resize import keep_only_resize_changes
+from orchestrator.apiserver.registry.claim_status import is_claim_status
+from orchestrator.apiserver.registry.ephemeral import keep_only_ephemeral_changes
+from orchestrator.apiserver.registry.kinds import KindChecks
+from orchestrator.apiserver.registry.resize import keep_only_resize_changes
 from orchestrator.apiserver.uids import new_uid
 from orchestrator.apiserver.versions import get_conversion, stored_resource
-from orchestrator.apiserver.writes.cache import TEMPLATE_SPECS
 from orchestrator.apiserver.writes.change import set_store_change
 from orchestrator.apiserver.writes.commit import WriteCommitter
-from orchestrator.apiserver.writes.known import LastValueCache
-from orchestrator.apiserver.writes.pieces import compile_paths
+from orchestrator.apiserver.writes.equality import is_equal_ignoring_times
+from orchestrator.apiserver.writes.last_value_cache import LastValueCache
+from orchestrator.apiserver.writes.msgpack_template import compile_paths
 from orchestrator.apiserver.writes.plan import (
     WriteProfile,
     WriteStage,
@@ -50,7 +50,7 @@ from orchestrator.apiserver.writes.plan import (
     needs_reinvocation,
     should_run_again,
 )
-from orchestrator.apiserver.writes.sameness import is_equal_ignoring_times
+from orchestrator.apiserver.writes.template_cache import TEMPLATE_SPECS
 from orchestrator.apiserver.writes.validation import needs_sliced_validation, validate_in_slices, validate_write
 from orchestrator.apiserver.writes.write import Auditor, Operation, Plan, Write, WriteAction
 from orchestrator.client.protocol import Verb

@@ -11,8 +11,8 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError
 from orchestrator.apiserver.objects import rules_of
-from orchestrator.apiserver.special.ephemeral import validate_ephemeral
-from orchestrator.apiserver.special.resize import validate_resize
+from orchestrator.apiserver.registry.ephemeral import validate_ephemeral
+from orchestrator.apiserver.registry.resize import validate_resize
 from orchestrator.apiserver.writes.write import Write
 
 EVENTS_GROUP = "events.k8s.io"

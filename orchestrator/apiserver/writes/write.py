@@ -19,7 +19,7 @@ from orchestrator.apiserver.admission.matching.reinvocation import ReinvocationS
 from orchestrator.apiserver.call import Call, error_response
 from orchestrator.apiserver.versions import VersionConversion
 from orchestrator.apiserver.writes.cache_keys import CacheKey, TemplateSpec
-from orchestrator.apiserver.writes.pieces import PathStep
+from orchestrator.apiserver.writes.msgpack_template import PathStep
 from orchestrator.client.protocol import Response
 from orchestrator.store.protocol import AFTER, Change, Value
 

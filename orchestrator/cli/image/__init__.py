@@ -9,12 +9,12 @@ from __future__ import annotations
 import argparse
 import sys
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.image import archive, source
 from orchestrator.cli.image.stores import ImageStore, find_stores
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.show.table import format_table
-from orchestrator.cli.terminal import CommandError
 
 MEGABYTE = 1_000_000
 DIGEST_CHARACTERS = 12

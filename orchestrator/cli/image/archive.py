@@ -15,7 +15,7 @@ from io import BytesIO
 from pathlib import Path
 from typing import Any, Protocol
 
-from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.errors import CommandError
 
 Object = dict[str, Any]
 MANIFEST, INDEX, LEGACY_NAMES_FILE = "manifest.json", "index.json", "repositories"

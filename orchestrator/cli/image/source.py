@@ -11,7 +11,7 @@ from contextlib import asynccontextmanager, contextmanager
 from pathlib import Path
 from typing import IO, TYPE_CHECKING
 
-from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.errors import CommandError
 
 if TYPE_CHECKING:
     import aiodocker

@@ -8,10 +8,10 @@ from typing import Any
 
 import msgspec
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.connection import ApiConnection
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.terminal import CommandError
-from orchestrator.client.node_images import NodeImage, NodeImageList
+from orchestrator.client.nodes.images import NodeImage, NodeImageList
 
 MAX_LISTED = 3
 """Maximum number of nodes that a message lists by name. For more nodes it shows only their number."""

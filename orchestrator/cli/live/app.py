@@ -16,9 +16,9 @@ from textual.css.query import NoMatches
 from textual.screen import Screen
 from textual.widgets import DataTable, Footer, Input, RichLog, Static, TabbedContent, TabPane
 
-from orchestrator.cli.live.reading import ACTORS, NODES, PODS, ClusterSnapshot, filter_rows, read_snapshot
+from orchestrator.cli.errors import CommandError
+from orchestrator.cli.live.snapshot import ACTORS, NODES, PODS, ClusterSnapshot, filter_rows, read_snapshot
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.terminal import CommandError
 
 PERIOD_SECONDS = 2.0
 INITIAL_LOG_LINES = 200

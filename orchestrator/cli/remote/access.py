@@ -6,7 +6,7 @@ import os
 from collections.abc import Mapping
 from pathlib import Path
 
-from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.errors import CommandError
 from orchestrator.client import kubeconfig
 from orchestrator.client.errors import KubeconfigError
 from orchestrator.client.kubeconfig import ClusterAccess

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 
 import msgspec
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.terminal import CommandError
 
 
 class Selection(msgspec.Struct, frozen=True):

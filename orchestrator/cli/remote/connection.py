@@ -13,7 +13,7 @@ from urllib.parse import urlencode, urlsplit
 import msgspec
 
 from orchestrator.apimachinery.status_error import StatusError
-from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.errors import CommandError
 from orchestrator.client.credentials import build_authorization_headers, create_tls_context
 from orchestrator.client.kubeconfig import ClusterAccess
 

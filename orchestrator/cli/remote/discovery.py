@@ -10,9 +10,9 @@ from typing import Any
 
 import msgspec
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.connection import ApiConnection, ApiError
 from orchestrator.cli.remote.resource import DiscoveredResource
-from orchestrator.cli.terminal import CommandError
 
 Object = dict[str, Any]
 CACHE_SECONDS = 600.0

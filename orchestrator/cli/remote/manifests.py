@@ -9,9 +9,9 @@ from typing import Any, NamedTuple
 
 import yaml
 
-from orchestrator.api import yamltext
-from orchestrator.api.jsontext import BodyParseError
-from orchestrator.cli.terminal import CommandError
+from orchestrator.api.codec import yamltext
+from orchestrator.api.codec.jsontext import BodyParseError
+from orchestrator.cli.errors import CommandError
 from orchestrator.client.kubeconfig import LOADER
 
 Object = dict[str, Any]

@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from typing import Any
 
 from orchestrator.apimachinery.selectors import format_selector
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.terminal import CommandError
 
 Object = dict[str, Any]
 DEFAULT_CONTAINER_ANNOTATION = "kubectl.kubernetes.io/default-container"

@@ -60,9 +60,9 @@ class CommandSession:
         namespace = "" if getattr(options, "all_namespaces", False) else options.namespace or cluster_access.namespace
         api_discovery = discovery.Discovery(connection, discovery.get_cache_directory(), now)
         if getattr(options, "at", None):
-            from orchestrator.cli.remote import moments
+            from orchestrator.cli.remote import point_in_time
 
-            now = moments.pin_connection(connection, options.at)
+            now = point_in_time.pin_connection(connection, options.at)
         return cls(connection, api_discovery, namespace, now)
 
     def __enter__(self) -> CommandSession:

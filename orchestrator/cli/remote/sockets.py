@@ -9,8 +9,8 @@ from urllib.parse import urlencode
 
 import aiohttp
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.connection import ApiConnection, ApiError, decode_response_body
-from orchestrator.cli.terminal import CommandError
 from orchestrator.client.credentials import build_authorization_headers, create_tls_context
 
 MAX_MESSAGE_BYTES = 16 * 2**20

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from orchestrator.apimachinery import jsonpath
-from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.errors import CommandError
 
 Object = dict[str, Any]
 

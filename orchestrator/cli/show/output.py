@@ -8,10 +8,10 @@ from collections.abc import Sequence
 from typing import Any
 
 from orchestrator.apimachinery import jsonpath
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.show import custom_columns
 from orchestrator.cli.show.table import format_table
-from orchestrator.cli.terminal import CommandError
 
 Object = dict[str, Any]
 OUTPUT_FORMATS = "yaml, json, name, wide, jsonpath=TEMPLATE, go-template=TEMPLATE, custom-columns=HEADING:.path,..."

@@ -7,11 +7,11 @@ import importlib
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.errors import CommandError
 from orchestrator.daemon import datadir
 
 if TYPE_CHECKING:
-    from orchestrator.store.sealing import Keyring
+    from orchestrator.store.log.encryption import Keyring
 
 SUBCOMMANDS = {
     "serve": "run only the store, behind etcd's v3 JSON gateway",
@@ -48,7 +48,7 @@ def add_keys_argument(parser: argparse.ArgumentParser) -> None:
 
 def load_keyring(options: argparse.Namespace) -> Keyring | None:
     """The keys of ``--encryption-keys``, or None. Raises ``CommandError`` if the file is missing or unusable."""
-    from orchestrator.store.sealing import KeysUnusable, load_keys
+    from orchestrator.store.log.encryption import KeysUnusable, load_keys
 
     path: Path | None = options.encryption_keys
     if path is None:

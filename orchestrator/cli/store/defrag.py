@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import argparse
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.store import find_log_path
-from orchestrator.cli.terminal import CommandError
 from orchestrator.store.errors import LogError
 
 
@@ -14,7 +14,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(options: argparse.Namespace) -> int:
-    from orchestrator.store.repair import defragment
+    from orchestrator.store.log.repair import defragment
 
     try:
         before, after = defragment(str(find_log_path(options)))

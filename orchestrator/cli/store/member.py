@@ -9,9 +9,9 @@ from shlex import quote
 from typing import Any
 
 from orchestrator.cli import members
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.store import add_data_dir_argument, gateway
-from orchestrator.cli.terminal import CommandError
 
 MEMBER_ACTIONS = {
     "promote": ("cluster/member/promote", "ID", "turn a learner that has caught up into a voter"),

@@ -5,8 +5,8 @@ from __future__ import annotations
 import argparse
 import asyncio
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.store import add_keys_argument, find_log_path, load_keyring
-from orchestrator.cli.terminal import CommandError
 from orchestrator.store.errors import LogError
 
 
@@ -18,7 +18,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(options: argparse.Namespace) -> int:
-    from orchestrator.store.repair import check_log, repair_log
+    from orchestrator.store.log.repair import check_log, repair_log
 
     path = str(find_log_path(options))
     try:

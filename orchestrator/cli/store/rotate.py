@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.errors import CommandError
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -13,7 +13,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(options: argparse.Namespace) -> int:
-    from orchestrator.store.sealing import KeysUnusable, load_keys, rotate_keys
+    from orchestrator.store.log.encryption import KeysUnusable, load_keys, rotate_keys
 
     try:
         name = rotate_keys(options.file)

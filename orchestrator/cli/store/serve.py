@@ -13,12 +13,12 @@ import time
 from pathlib import Path
 
 from actors.errors import StartFailed
-from orchestrator.cli.terminal import CommandError
-from orchestrator.daemon.config import ClusterConfig, parse_listen
-from orchestrator.daemon.errors import ConfigError
-from orchestrator.daemon.loop import new_loop
+from orchestrator.cli.errors import CommandError
+from orchestrator.cluster.config import ClusterConfig, parse_listen
+from orchestrator.cluster.errors import ConfigError
+from orchestrator.cluster.host.loop import new_loop
+from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
 from orchestrator.daemon.process import configure_logging, tune_process
-from orchestrator.memory.housekeeper import MemoryHousekeeper
 
 DEFAULT_LISTEN = "127.0.0.1:2379"
 """etcd's default port."""
@@ -64,7 +64,7 @@ def build_store_config(options: argparse.Namespace) -> ClusterConfig:
     listen, members = parse_listen(options.listen), _parse_members(options.members)
     config = ClusterConfig(data_dir=options.data_dir, listen=listen, nodes=0, member=options.member, members=members)
     if config.member:
-        from orchestrator.composition.pki import ensure_member_certificate
+        from orchestrator.cluster.keys import ensure_member_certificate
 
         assert config.data_dir is not None
         ensure_member_certificate(
@@ -88,12 +88,12 @@ def _parse_members(text: str) -> dict[int, str]:
 async def serve_store(config: ClusterConfig, quota_bytes: int | None) -> None:
     configure_logging()
     from actors import Mailbox, System, child, rest_for_one
-    from orchestrator.composition import membership
-    from orchestrator.composition.specs import RESTART_BACKOFF, build_component_spec, build_supervisor
-    from orchestrator.store.connection import connect_inline
-    from orchestrator.store.gateway.door import EtcdGateway, GetGatewayUrl
+    from orchestrator.cluster import membership
+    from orchestrator.cluster.specs import RESTART_BACKOFF, build_component_spec, build_supervisor
+    from orchestrator.store.etcd_api.server import EtcdGateway, GetGatewayUrl
+    from orchestrator.store.log.connection import connect_inline
+    from orchestrator.store.log.sqlite_log import RESERVED_BYTES, SqliteLog
     from orchestrator.store.protocol import SetQuota
-    from orchestrator.store.sqlite_log import RESERVED_BYTES, SqliteLog
     from orchestrator.store.store import Store
 
     stopped = asyncio.Event()

@@ -8,10 +8,10 @@ from base64 import b64decode
 from collections.abc import Iterator
 from pathlib import Path
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.store import add_data_dir_argument, add_keys_argument, gateway, load_keyring
-from orchestrator.cli.terminal import CommandError
 from orchestrator.store.errors import LogError
-from orchestrator.store.snapshot import UnreadableSnapshot
+from orchestrator.store.mvcc.snapshot import UnreadableSnapshot
 from orchestrator.store.snapshot_file import SnapshotDamaged
 
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import argparse
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import durations
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.terminal import CommandError
 
 ADVANCE_PATH = "/podium/v1/advance"
 STEP_SECONDS = 3600.0

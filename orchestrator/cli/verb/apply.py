@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 from typing import Any
 
+from orchestrator.cli.errors import CommandError, print_error
 from orchestrator.cli.remote import manifests
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import APPLY, ApiError
@@ -13,7 +14,6 @@ from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import FIELD_MANAGER, CommandSession
 from orchestrator.cli.show import output
 from orchestrator.cli.show.progress import show_progress
-from orchestrator.cli.terminal import CommandError, print_error
 
 Object = dict[str, Any]
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import argparse
 from typing import Any
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.terminal import CommandError
 
 Object = dict[str, Any]
 ALLOWED, DENIED = 0, 1

@@ -6,6 +6,7 @@ import argparse
 from collections.abc import Sequence
 from typing import Any
 
+from orchestrator.cli.errors import CommandError, print_error
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
@@ -14,7 +15,6 @@ from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.remote.watching import find_first_result, watch_object
 from orchestrator.cli.show.progress import show_progress
-from orchestrator.cli.terminal import CommandError, print_error
 
 Object = dict[str, Any]
 DeleteTarget = tuple[DiscoveredResource, str, str]

@@ -8,12 +8,12 @@ from typing import Any
 
 from orchestrator.apimachinery.selectors import format_selector
 from orchestrator.cli.describe import generic, node, pod, service, workload
+from orchestrator.cli.errors import print_error
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.terminal import print_error
 
 Object = dict[str, Any]
 

@@ -7,12 +7,12 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from orchestrator.apimachinery.differences import describe_differences
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import manifests
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.session import FIELD_MANAGER, CommandSession
-from orchestrator.cli.terminal import CommandError
 
 Object = dict[str, Any]
 ObjectsByTitle = dict[str, Object]

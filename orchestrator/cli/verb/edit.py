@@ -9,12 +9,12 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import manifests
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.session import FIELD_MANAGER, CommandSession
 from orchestrator.cli.show import output
-from orchestrator.cli.terminal import CommandError
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import argparse
 from typing import Any
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.terminal import CommandError
 
 FAULTS_PATH = "/podium/v1/faults"
 FAULTS_DISABLED_MESSAGE = "this cluster takes no faults; a daemon with real containers needs the setting `faults: true`"

@@ -7,6 +7,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.arguments import Selection
@@ -15,7 +16,6 @@ from orchestrator.cli.remote.session import PAGE_SIZE, CommandSession
 from orchestrator.cli.show import output, rows
 from orchestrator.cli.show.rows import TableLayout
 from orchestrator.cli.show.table import compute_column_widths, format_row
-from orchestrator.cli.terminal import CommandError
 
 Object = dict[str, Any]
 

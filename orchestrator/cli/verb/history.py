@@ -9,14 +9,14 @@ from typing import Any
 
 from orchestrator.apimachinery.differences import describe_differences
 from orchestrator.apimachinery.timestamps import parse_time, short_duration
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
-from orchestrator.cli.remote import moments
+from orchestrator.cli.remote import point_in_time
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError, Query
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.show.output import format_yaml, strip_managed_fields
-from orchestrator.cli.terminal import CommandError
 
 Object = dict[str, Any]
 HISTORY_PATH = "/podium/v1/history"
@@ -37,7 +37,7 @@ def run(options: argparse.Namespace) -> int:
     with CommandSession.from_options(options) as session:
         resource, name = words.select_one_object(session, options.what)
         if options.revision:
-            moments.pin_connection(session.connection, str(options.revision))
+            point_in_time.pin_connection(session.connection, str(options.revision))
             document = {"apiVersion": resource.api_version, "kind": resource.kind, **session.get(resource, name)}
             print(
                 json.dumps(document, indent=2) if options.output else format_yaml(strip_managed_fields(document)),

@@ -5,14 +5,14 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from orchestrator.api import yamltext
-from orchestrator.api.jsontext import BodyParseError
+from orchestrator.api.codec import yamltext
+from orchestrator.api.codec.jsontext import BodyParseError
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import JSON_PATCH, MERGE, STRATEGIC
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.show import output
-from orchestrator.cli.terminal import CommandError
 
 PATCH_TYPES = {"strategic": STRATEGIC, "merge": MERGE, "json": JSON_PATCH}
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import argparse
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.terminal import CommandError
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:

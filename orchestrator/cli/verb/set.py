@@ -7,11 +7,11 @@ from collections.abc import Callable, Sequence
 from fnmatch import fnmatchcase
 from typing import Any
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import STRATEGIC
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.terminal import CommandError
 from orchestrator.cli.verb import pairs
 from orchestrator.cli.verb.label_or_annotate import split_targets_and_changes
 

@@ -8,12 +8,12 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from orchestrator.apimachinery.quantity import Quantity
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.show.table import format_table
 from orchestrator.cli.show.usage import METRICS_ROOT, format_usage, parse_usage
-from orchestrator.cli.terminal import CommandError
 
 Object = dict[str, Any]
 SORT_COLUMNS = {"cpu": 0, "memory": 1}

@@ -5,10 +5,10 @@ from __future__ import annotations
 import argparse
 from typing import Any
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.terminal import CommandError
 from orchestrator.cli.verb.history import fetch_history
 
 Object = dict[str, Any]

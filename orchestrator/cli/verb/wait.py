@@ -8,13 +8,14 @@ from collections.abc import Callable
 from typing import Any
 
 from orchestrator.apimachinery import jsonpath
+from orchestrator.cli.errors import CommandError, print_error
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.durations import parse_duration_argument
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.remote.watching import find_first_result, watch_object
 from orchestrator.cli.show.progress import show_progress
-from orchestrator.cli.terminal import CommandError, format_duration, print_error
+from orchestrator.daemon.progress import format_duration
 
 Object = dict[str, Any]
 WaitCondition = Callable[[Object | None], bool | None]

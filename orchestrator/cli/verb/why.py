@@ -12,10 +12,10 @@ from orchestrator.cli.remote.connection import ApiError, Query
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.client.kinds import PODS, Kind
-from orchestrator.why.answer import explain_object
-from orchestrator.why.report import format_chain
-from orchestrator.why.search import CheckMissing, ReadLog, ReadObjects, ReadQuery, ReadVersions, Reason
-from orchestrator.why.search import run_search as search
+from orchestrator.diagnostics.diagnosis import explain_object
+from orchestrator.diagnostics.report import format_chain
+from orchestrator.diagnostics.search import CheckMissing, ReadLog, ReadObjects, ReadQuery, ReadVersions, Reason
+from orchestrator.diagnostics.search import run_search as search
 
 HISTORY_PATH = "/podium/v1/history"
 CHAIN_PATH = "/podium/v1/chain"

@@ -17,9 +17,9 @@ from orchestrator.client.kinds import CERTIFICATESIGNINGREQUESTS, SUBJECTACCESSR
 from orchestrator.client.protocol import Request
 from orchestrator.client.requests import delete, update, update_status
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched, own_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 
 DECIDED_SECONDS = 3600.0
 """A request is deleted this long after it was signed, denied or failed, as upstream."""

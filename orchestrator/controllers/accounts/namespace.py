@@ -18,11 +18,11 @@ from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.cache import Index
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, EVENTS, NAMESPACES, PODS, Kind
 from orchestrator.client.requests import update, update_status
-from orchestrator.client.served import list_built_in_kinds, list_custom_kinds
+from orchestrator.client.served_kinds import list_built_in_kinds, list_custom_kinds
 from orchestrator.client.view import View, decode_metadata
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched, own_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 
 MIN_RECHECK_SECONDS = 0.25
 """Delay before the remaining content is deleted and counted again."""

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from orchestrator.api.devices.allocation import PER_CLASS, quota_usage
+from orchestrator.api.groups.devices.allocation import PER_CLASS, quota_usage
 from orchestrator.api.quota_scopes import is_in_quota_scope
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import get_pod_info
+from orchestrator.controllers.framework.pods import get_pod_info
 
 OBJECT_COUNT_RESOURCES = {
     "pods": "pods",

@@ -24,14 +24,14 @@ from orchestrator.client.kinds import (
     Kind,
 )
 from orchestrator.client.requests import update_status
-from orchestrator.client.served import list_built_in_kinds
+from orchestrator.client.served_kinds import list_built_in_kinds
 from orchestrator.client.subscription import KeysUnlessIdle
 from orchestrator.client.view import View
 from orchestrator.controllers.accounts.quota_usage import compute_usage, get_counted_resource
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched, own_keys
-from orchestrator.controllers.machinery.outcome import Outcome, list_failed_writes, requeue_after, retry
-from orchestrator.controllers.machinery.pods import get_pod_info
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.outcome import Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.pods import get_pod_info
 
 RESYNC_SECONDS = 300.0
 """Maximum time between two recounts of a quota."""

@@ -10,9 +10,9 @@ from orchestrator.client.kinds import CLUSTERTRUSTBUNDLES, NAMESPACES
 from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, delete, patch
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, retry
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 
 SIGNER = "kubernetes.io/kube-apiserver-serving"
 DIGEST_BYTES = 12

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import ClassVar
 
-from orchestrator.api.devices.allocation import FINALIZER, MAX_CONSUMERS, POD_CLAIM, pod_consumer, pod_owner
+from orchestrator.api.groups.devices.allocation import FINALIZER, MAX_CONSUMERS, POD_CLAIM, pod_consumer, pod_owner
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import PODS, RESOURCECLAIMS, RESOURCECLAIMTEMPLATES, Kind
@@ -17,11 +17,11 @@ from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, delete, get, patch, update_status
 from orchestrator.client.subscription import KeysUnlessIdle
 from orchestrator.client.view import PartDecoder, View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, retry
-from orchestrator.controllers.machinery.pods import get_pod_info
-from orchestrator.controllers.machinery.reconciler import get_committed_revision
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
+from orchestrator.controllers.framework.pods import get_pod_info
+from orchestrator.controllers.framework.reconciler import get_committed_revision
 
 POD, CLAIM, TEMPLATE = "pod", "claim", "template"
 """The prefixes of queue keys. A key has the form ``<prefix> <namespace>/<name>``."""

@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from orchestrator.api.devices.allocation import DeviceId, allocation_results, device_id, rule_selects, tolerates
+from orchestrator.api.groups.devices.allocation import DeviceId, allocation_results, device_id, rule_selects, tolerates
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time
@@ -17,10 +17,10 @@ from orchestrator.client.cache import Index
 from orchestrator.client.kinds import DEVICETAINTRULES, PODS, RESOURCECLAIMS, RESOURCESLICES, Kind
 from orchestrator.client.requests import delete, update_status
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched, own_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
-from orchestrator.controllers.machinery.pods import get_pod_info
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.nodes.disruption_target import build_disruption_patch
 
 REASON = "DeletionByDeviceTaintManager"

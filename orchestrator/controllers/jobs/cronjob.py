@@ -16,6 +16,11 @@ from orchestrator.client.kinds import CRONJOBS, JOBS
 from orchestrator.client.protocol import Request
 from orchestrator.client.requests import create, delete, update_status
 from orchestrator.client.view import View
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched, own_keys, owner_keys
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.ownership import build_controller_reference
+from orchestrator.controllers.framework.reconciler import get_committed_revision
 from orchestrator.controllers.jobs.cronjob_plan import (
     DELTA_SECONDS,
     CronJobPlan,
@@ -26,11 +31,6 @@ from orchestrator.controllers.jobs.cronjob_plan import (
     plan_cronjob,
 )
 from orchestrator.controllers.jobs.schedule import CronSchedule, ScheduleError, parse_schedule
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched, own_keys, owner_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
-from orchestrator.controllers.machinery.ownership import build_controller_reference
-from orchestrator.controllers.machinery.reconciler import get_committed_revision
 
 NAMESPACE_TERMINATING = "being terminated"
 NEW_JOB_FINGERPRINT = (False, True)

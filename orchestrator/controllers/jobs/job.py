@@ -16,9 +16,18 @@ from orchestrator.client.kinds import JOBS, PODS
 from orchestrator.client.protocol import Request, Response, ResponseDetail
 from orchestrator.client.requests import create, delete, patch, update_status
 from orchestrator.client.view import View
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched, own_keys, owner_key, workload_keys
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.ownership import (
+    OwnershipClaim,
+    build_controller_reference,
+    claim_objects,
+    still_exists,
+)
+from orchestrator.controllers.framework.pods import ORPHANS, index_orphans
 from orchestrator.controllers.jobs.accounting import tally_ended_pods
 from orchestrator.controllers.jobs.backoff import JobBackoff, update_backoff
-from orchestrator.controllers.jobs.end import COMPLETE, is_job_finished
 from orchestrator.controllers.jobs.plan import JobPlan, JobSnapshot, compute_job_status, plan_job, take_snapshot
 from orchestrator.controllers.jobs.pod import (
     TRACKING_FINALIZER,
@@ -27,16 +36,7 @@ from orchestrator.controllers.jobs.pod import (
     has_tracking_finalizer,
     read_job_info,
 )
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched, own_keys, owner_key, workload_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
-from orchestrator.controllers.machinery.ownership import (
-    OwnershipClaim,
-    build_controller_reference,
-    claim_objects,
-    still_exists,
-)
-from orchestrator.controllers.machinery.pods import ORPHANS, index_orphans
+from orchestrator.controllers.jobs.result import COMPLETE, is_job_finished
 
 BY_TRACKING_JOB = "job-tracking"
 MAX_POD_EVENTS = 25

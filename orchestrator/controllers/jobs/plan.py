@@ -10,12 +10,12 @@ from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.view import View
+from orchestrator.controllers.framework.pods import get_creation_time, get_pod_info
 from orchestrator.controllers.jobs import indexes as job_indexes
 from orchestrator.controllers.jobs.accounting import PodTally
 from orchestrator.controllers.jobs.backoff import JobBackoff, collect_index_failures
-from orchestrator.controllers.jobs.end import COMPLETE, JobResult, decide_job_result, seconds_until_deadline
 from orchestrator.controllers.jobs.pod import JobInfo, get_completion_index, has_pod_ended, has_tracking_finalizer
-from orchestrator.controllers.machinery.pods import get_creation_time, get_pod_info
+from orchestrator.controllers.jobs.result import COMPLETE, JobResult, decide_job_result, seconds_until_deadline
 from orchestrator.controllers.workloads.victims import choose_pods_to_delete
 
 BURST_PODS = 500

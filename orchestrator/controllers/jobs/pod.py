@@ -8,7 +8,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import SUCCEEDED, find_pod_condition, get_pod_info
+from orchestrator.controllers.framework.pods import SUCCEEDED, find_pod_condition, get_pod_info
 from orchestrator.controllers.workloads.template import pod_from_template
 
 TRACKING_FINALIZER = "batch.kubernetes.io/job-tracking"

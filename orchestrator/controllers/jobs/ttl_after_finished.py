@@ -8,9 +8,9 @@ from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import JOBS
 from orchestrator.client.requests import delete
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 
 
 def compute_expiry_time(job: View) -> float | None:

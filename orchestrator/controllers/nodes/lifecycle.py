@@ -22,10 +22,10 @@ from orchestrator.client.messages import Enqueue
 from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.requests import patch
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched, own_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, retry
-from orchestrator.controllers.machinery.pods import BY_NODE, index_by_node
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
+from orchestrator.controllers.framework.pods import BY_NODE, index_by_node
 from orchestrator.controllers.nodes.health import (
     build_unknown_conditions,
     build_unready_conditions,

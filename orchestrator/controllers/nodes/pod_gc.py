@@ -17,10 +17,10 @@ from orchestrator.client.messages import Enqueue
 from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import delete
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, retry
-from orchestrator.controllers.machinery.pods import BY_NODE, FAILED, get_creation_time, get_pod_info, index_by_node
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.outcome import DONE, Outcome, retry
+from orchestrator.controllers.framework.pods import BY_NODE, FAILED, get_creation_time, get_pod_info, index_by_node
 from orchestrator.controllers.nodes.disruption_target import build_disruption_patch
 from orchestrator.controllers.nodes.taints import NO_EXECUTE, NO_SCHEDULE, OUT_OF_SERVICE, get_taints
 

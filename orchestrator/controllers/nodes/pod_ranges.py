@@ -7,13 +7,13 @@ import ipaddress
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from orchestrator.client.joining import KUBELET_AUTHORITY_ANNOTATION, NETWORKS_ANNOTATION, POD_POOL, POD_PREFIX
 from orchestrator.client.kinds import NODES
+from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION, NETWORKS_ANNOTATION, POD_POOL, POD_PREFIX
 from orchestrator.client.requests import patch
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 
 Network = ipaddress.IPv4Network
 RANGES_KEYS = ("ranges",)

@@ -9,10 +9,10 @@ from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import NODES, PODS
 from orchestrator.client.requests import delete
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, requeue_after, retry
-from orchestrator.controllers.machinery.pods import BY_NODE, get_pod_info, index_by_node
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.outcome import DONE, Outcome, requeue_after, retry
+from orchestrator.controllers.framework.pods import BY_NODE, get_pod_info, index_by_node
 from orchestrator.controllers.nodes.disruption_target import build_disruption_patch
 from orchestrator.controllers.nodes.taints import compute_toleration_seconds, list_no_execute_taints
 

@@ -11,9 +11,9 @@ from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.requests import create, delete, update
 from orchestrator.client.subscription import KeysUnlessIdle
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched, own_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, retry
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 from orchestrator.controllers.services.membership import (
     BY_LABEL,
     BY_SELECTOR,

@@ -9,9 +9,9 @@ from orchestrator.client.kinds import IPADDRESSES, SERVICES
 from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.requests import create, delete
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, retry
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 
 MANAGED_BY_LABELS = {"ipaddress.kubernetes.io/managed-by": "ipallocator.k8s.io"}
 """Distinguishes the IPAddresses of this controller from those that other programs create."""

@@ -18,8 +18,8 @@ from typing import Any
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import SERVICES
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.actions import Action, Emit, RequeueAfter, SetStatus
-from orchestrator.controllers.machinery.controller import Controller
+from orchestrator.controllers.framework.actions import Action, Emit, RequeueAfter, SetStatus
+from orchestrator.controllers.framework.controller import Controller
 
 RETRY_INTERVAL = timedelta(seconds=30)
 """How often a Service without an address looks for a free one."""

@@ -10,7 +10,7 @@ import msgspec
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.cache import Cache, index_of_metadata
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import PodInfo, get_pod_info
+from orchestrator.controllers.framework.pods import PodInfo, get_pod_info
 
 IPV4, IPV6 = "IPv4", "IPv6"
 HEADLESS_LABEL = "service.kubernetes.io/headless"

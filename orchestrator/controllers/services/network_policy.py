@@ -11,8 +11,8 @@ from typing import Any
 
 from orchestrator.client.kinds import NETWORKPOLICIES
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.actions import Action, Emit
-from orchestrator.controllers.machinery.controller import Controller
+from orchestrator.controllers.framework.actions import Action, Emit
+from orchestrator.controllers.framework.controller import Controller
 
 NOT_ENFORCED_MESSAGE = "the policy is stored, but this cluster's network does not enforce it: all traffic stays allowed"
 

@@ -14,9 +14,9 @@ from orchestrator.apimachinery import conditions
 from orchestrator.client.kinds import IPADDRESSES, SERVICECIDRS
 from orchestrator.client.subscription import KeysUnlessIdle
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.actions import Action, RequeueAfter, RequeueAt, SetCondition
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched
+from orchestrator.controllers.framework.actions import Action, RequeueAfter, RequeueAt, SetCondition
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched
 from orchestrator.controllers.services.ip_addresses import MANAGED_BY_LABELS
 
 READY = "Ready"

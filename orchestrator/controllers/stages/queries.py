@@ -8,7 +8,7 @@ import jq
 
 from orchestrator.api.cel.checker import Environment
 from orchestrator.api.cel.errors import CelError
-from orchestrator.api.cel.plain import convert_to_json
+from orchestrator.api.cel.json_values import convert_to_json
 from orchestrator.api.cel.program import Program, compile_program
 from orchestrator.api.cel.types import DYN
 from orchestrator.apimachinery.encoded import Object

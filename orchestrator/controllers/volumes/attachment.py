@@ -25,10 +25,10 @@ from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, delete
 from orchestrator.client.subscription import KeysUnlessIdle
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched, own_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
-from orchestrator.controllers.machinery.pods import get_pod_info
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.volumes.matching import BY_CLAIM, index_by_claim_ref, list_pod_claim_keys
 
 UNMOUNT_SECONDS = 360.0

@@ -30,10 +30,10 @@ from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import patch
 from orchestrator.client.subscription import KeysUnlessIdle
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, retry
-from orchestrator.controllers.machinery.pods import get_pod_info
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
+from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.volumes.matching import (
     BY_CLAIM,
     BY_CLAIM_REF,

@@ -13,10 +13,10 @@ from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.requests import create
 from orchestrator.client.subscription import KeysUnlessIdle
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, retry
-from orchestrator.controllers.machinery.ownership import build_controller_reference
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
+from orchestrator.controllers.framework.ownership import build_controller_reference
 from orchestrator.controllers.volumes.matching import BY_CLAIM, list_pod_claim_keys
 
 

@@ -17,10 +17,10 @@ from orchestrator.client.kinds import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTV
 from orchestrator.client.protocol import Options, ResponseDetail
 from orchestrator.client.requests import create, delete, list_, patch
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched, own_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, retry
-from orchestrator.controllers.machinery.pods import get_pod_info
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
+from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.volumes.matching import (
     BY_CLAIM,
     build_claim_ref,

@@ -24,9 +24,17 @@ from orchestrator.client.cache import Index
 from orchestrator.client.kinds import HORIZONTALPODAUTOSCALERS, PODS, Kind
 from orchestrator.client.requests import update, update_status
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.workloads.autoscaler_behavior import (
+    TOO_FEW,
+    TOO_MANY,
+    ScalingHistory,
+    TimedReplicas,
+    apply_scaling_limits,
+    stabilize_recommendation,
+)
 from orchestrator.controllers.workloads.autoscaler_metrics import (
     TOLERANCE,
     MetricError,
@@ -34,14 +42,6 @@ from orchestrator.controllers.workloads.autoscaler_metrics import (
     Tolerances,
     is_past_initialization,
     propose_for_resource_metric,
-)
-from orchestrator.controllers.workloads.autoscaler_pace import (
-    TOO_FEW,
-    TOO_MANY,
-    ScalingHistory,
-    TimedReplicas,
-    apply_scaling_limits,
-    stabilize_recommendation,
 )
 from orchestrator.controllers.workloads.autoscaler_sources import (
     SOURCE_FIELDS,

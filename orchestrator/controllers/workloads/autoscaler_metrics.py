@@ -16,7 +16,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import NANO, Quantity, QuantityFormat
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import FAILED, PENDING, find_pod_condition, get_pod_info
+from orchestrator.controllers.framework.pods import FAILED, PENDING, find_pod_condition, get_pod_info
 
 CPU, MEMORY = "cpu", "memory"
 TOLERANCE = 0.1

@@ -17,7 +17,7 @@ from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apimachinery.selectors import SelectorError, from_label_selector
 from orchestrator.client.protocol import Target as Place
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import RUNNING, get_pod_info
+from orchestrator.controllers.framework.pods import RUNNING, get_pod_info
 from orchestrator.controllers.workloads.autoscaler_metrics import (
     MetricError,
     ReplicaProposal,

@@ -10,7 +10,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector, format_selector
 from orchestrator.client.cache import Cache
 from orchestrator.client.kinds import DEPLOYMENTS, REPLICASETS, REPLICATIONCONTROLLERS, STATEFULSETS, Kind, find_kind
-from orchestrator.client.served import list_built_in_kinds
+from orchestrator.client.served_kinds import list_built_in_kinds
 from orchestrator.client.view import View
 
 CACHED_TARGET_KINDS = (DEPLOYMENTS, REPLICASETS, STATEFULSETS, REPLICATIONCONTROLLERS)

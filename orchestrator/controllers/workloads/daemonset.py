@@ -15,10 +15,10 @@ from orchestrator.client.kinds import CONTROLLERREVISIONS, DAEMONSETS, NODES, PO
 from orchestrator.client.protocol import Response
 from orchestrator.client.requests import create, delete, update_status
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched, own_keys, owner_keys, workload_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
-from orchestrator.controllers.machinery.ownership import (
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched, own_keys, owner_keys, workload_keys
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.ownership import (
     OwnershipClaim,
     build_adopt_request,
     build_controller_reference,
@@ -26,7 +26,7 @@ from orchestrator.controllers.machinery.ownership import (
     claim_objects,
     still_exists,
 )
-from orchestrator.controllers.machinery.pods import ORPHANS, index_orphans
+from orchestrator.controllers.framework.pods import ORPHANS, index_orphans
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
 from orchestrator.controllers.workloads.daemonset_plan import (
     DaemonSetPlan,

@@ -8,7 +8,7 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import FAILED, get_creation_time, get_pod_info, is_pod_available
+from orchestrator.controllers.framework.pods import FAILED, get_creation_time, get_pod_info, is_pod_available
 from orchestrator.controllers.nodes.fit import NodeFit, check_node_fit
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
 from orchestrator.controllers.workloads.daemonset_pod import DaemonSetInfo, get_target_node, resolve_int_or_percent

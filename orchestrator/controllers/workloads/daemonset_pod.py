@@ -10,7 +10,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.node_terms import NAME_FIELD, required_terms
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import get_pod_info
+from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.nodes.taints import (
     NO_EXECUTE,
     NO_SCHEDULE,

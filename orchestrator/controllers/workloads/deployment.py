@@ -14,17 +14,17 @@ from orchestrator.client.kinds import DEPLOYMENTS, PODS, REPLICASETS
 from orchestrator.client.protocol import PatchType, Request, Response, ResponseDetail
 from orchestrator.client.requests import create, delete, patch, update_status
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched, own_keys, owner_key, workload_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
-from orchestrator.controllers.machinery.ownership import (
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched, own_keys, owner_key, workload_keys
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.ownership import (
     build_adopt_request,
     build_controller_reference,
     build_release_request,
     claim_objects,
     still_exists,
 )
-from orchestrator.controllers.machinery.pods import ORPHANS, get_pod_info, index_orphans
+from orchestrator.controllers.framework.pods import ORPHANS, get_pod_info, index_orphans
 from orchestrator.controllers.workloads import deployment_revisions as revisions
 from orchestrator.controllers.workloads import deployment_status as statuses
 from orchestrator.controllers.workloads.deployment_plan import DeploymentPlan, ReplicaSetChange, plan_deployment

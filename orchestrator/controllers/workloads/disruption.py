@@ -27,10 +27,10 @@ from orchestrator.client.kinds import (
 from orchestrator.client.requests import update_status
 from orchestrator.client.subscription import KeysUnlessIdle
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched, own_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
-from orchestrator.controllers.machinery.pods import get_pod_info
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.workloads.rollout import resolve_int_or_percent
 
 DELETION_SECONDS = 120.0

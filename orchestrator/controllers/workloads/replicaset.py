@@ -18,10 +18,10 @@ from orchestrator.client.kinds import PODS, REPLICASETS
 from orchestrator.client.protocol import Request, Response, ResponseDetail
 from orchestrator.client.requests import create, delete, update_status
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched, own_keys, workload_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
-from orchestrator.controllers.machinery.ownership import (
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched, own_keys, workload_keys
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.ownership import (
     OwnershipClaim,
     build_adopt_request,
     build_controller_reference,
@@ -29,7 +29,7 @@ from orchestrator.controllers.machinery.ownership import (
     claim_objects,
     still_exists,
 )
-from orchestrator.controllers.machinery.pods import ORPHANS, PodInfo, get_pod_info, index_orphans, is_pod_available
+from orchestrator.controllers.framework.pods import ORPHANS, PodInfo, get_pod_info, index_orphans, is_pod_available
 from orchestrator.controllers.workloads.template import encode_replica
 from orchestrator.controllers.workloads.victims import choose_pods_to_delete
 

@@ -11,10 +11,10 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.selectors import Selector
 from orchestrator.client.kinds import CONTROLLERREVISIONS
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.outcome import list_failed_writes
-from orchestrator.controllers.machinery.ownership import build_adopt_request, build_controller_reference, claim_objects
-from orchestrator.controllers.machinery.pods import ORPHANS
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.outcome import list_failed_writes
+from orchestrator.controllers.framework.ownership import build_adopt_request, build_controller_reference, claim_objects
+from orchestrator.controllers.framework.pods import ORPHANS
 from orchestrator.controllers.workloads import controller_revisions as histories
 
 MAX_COLLISIONS_PER_RECONCILE = 8

@@ -15,10 +15,10 @@ from orchestrator.client.kinds import CONTROLLERREVISIONS, PERSISTENTVOLUMECLAIM
 from orchestrator.client.protocol import Request, Response, ResponseDetail
 from orchestrator.client.requests import create, delete, patch, update_status
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.controller import Controller
-from orchestrator.controllers.machinery.keys import Watched, own_keys, owner_keys, workload_keys
-from orchestrator.controllers.machinery.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
-from orchestrator.controllers.machinery.ownership import (
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched, own_keys, owner_keys, workload_keys
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.ownership import (
     OwnershipClaim,
     build_adopt_request,
     build_controller_reference,
@@ -26,7 +26,7 @@ from orchestrator.controllers.machinery.ownership import (
     claim_objects,
     still_exists,
 )
-from orchestrator.controllers.machinery.pods import ORPHANS, get_pod_info, index_orphans
+from orchestrator.controllers.framework.pods import ORPHANS, get_pod_info, index_orphans
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL, extract_template
 from orchestrator.controllers.workloads.revision_writer import SyncedHistory, sync_history, truncate_history
 from orchestrator.controllers.workloads.statefulset_plan import (

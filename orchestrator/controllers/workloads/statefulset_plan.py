@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 import msgspec
 
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import RUNNING, get_pod_info, is_pod_available
+from orchestrator.controllers.framework.pods import RUNNING, get_pod_info, is_pod_available
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
 from orchestrator.controllers.workloads.statefulset_pod import StatefulSetInfo, parse_ordinal
 

@@ -9,7 +9,7 @@ import msgspec
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.ownership import build_controller_reference
+from orchestrator.controllers.framework.ownership import build_controller_reference
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
 from orchestrator.controllers.workloads.template import pod_from_template
 

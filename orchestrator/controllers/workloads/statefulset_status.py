@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import RUNNING, get_pod_info, is_pod_available
+from orchestrator.controllers.framework.pods import RUNNING, get_pod_info, is_pod_available
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
 from orchestrator.controllers.workloads.statefulset_plan import StatefulSetPlan, StatefulSetSnapshot
 

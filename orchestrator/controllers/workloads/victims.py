@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache, partial
 
 from orchestrator.client.view import View
-from orchestrator.controllers.machinery.pods import PENDING, UNKNOWN, get_creation_time, get_deletion_cost, get_pod_info
+from orchestrator.controllers.framework.pods import PENDING, UNKNOWN, get_creation_time, get_deletion_cost, get_pod_info
 
 DeletionOrder = tuple[int, ...]
 _PHASE_RANKS = {PENDING: 0, UNKNOWN: 1}

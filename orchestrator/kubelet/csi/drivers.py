@@ -13,8 +13,8 @@ from actors import Clock
 from actors.log import Log
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.errors import TransportError
+from orchestrator.kubelet.csi.csi_node import CsiNodeWriter
 from orchestrator.kubelet.csi.driver import QUICK_CALL_SECONDS, CsiDriver, GrpcSocket
-from orchestrator.kubelet.csi.node_record import CsiNodeWriter
 from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 

@@ -20,7 +20,8 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import PODS
-from orchestrator.client.node_usage import FilesystemStats
+from orchestrator.client.nodes.usage import FilesystemStats
+from orchestrator.kubelet.csi.csi_node import CsiNodeWriter
 from orchestrator.kubelet.csi.driver import (
     CAP_MOUNT_GROUP,
     CAP_STAGE_UNSTAGE,
@@ -29,25 +30,24 @@ from orchestrator.kubelet.csi.driver import (
     CsiDriver,
 )
 from orchestrator.kubelet.csi.drivers import CsiDriverRegistry
-from orchestrator.kubelet.csi.growth import VolumeExpander
+from orchestrator.kubelet.csi.expansion import VolumeExpander
 from orchestrator.kubelet.csi.ledger import MountLedger, MountRecord
-from orchestrator.kubelet.csi.node_record import CsiNodeWriter
 from orchestrator.kubelet.csi.root import KubeletRoot
-from orchestrator.kubelet.csi.wanted import (
+from orchestrator.kubelet.csi.volume_spec import (
     POD_INFO_PREFIX,
     CsiVolumeSpec,
     pod_info,
     should_apply_fs_group,
     volume_capability,
 )
-from orchestrator.kubelet.kept import load_state, save_state
 from orchestrator.kubelet.mountinfo import is_mounted
-from orchestrator.kubelet.pod import Pod
+from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.process.figures import disk_usage
+from orchestrator.kubelet.runtime.process.proc_stats import disk_usage
+from orchestrator.kubelet.state_file import load_state, save_state
+from orchestrator.kubelet.volumes.access import VolumeAccess
+from orchestrator.kubelet.volumes.mount_timeout import check_mount_responds, run_with_timeout
 from orchestrator.kubelet.volumes.ownership import apply_fs_group, has_fs_group
-from orchestrator.kubelet.volumes.patience import check_mount_responds, run_with_timeout
-from orchestrator.kubelet.volumes.readers import VolumeAccess
 from orchestrator.kubelet.volumes.sources import VolumeSources
 
 ATTACH_SECONDS = 60.0

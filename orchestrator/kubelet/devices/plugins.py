@@ -16,9 +16,9 @@ from typing import TYPE_CHECKING, Any
 
 from actors.log import Log
 from orchestrator.kubelet.devices.ledger import DeviceAllocation, DeviceLedger
-from orchestrator.kubelet.kept import load_state, save_state
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Device, Mount
+from orchestrator.kubelet.state_file import load_state, save_state
 
 if TYPE_CHECKING:
     from grpclib.client import Channel

@@ -10,11 +10,11 @@ from typing import Protocol
 
 from actors import Clock
 from actors.log import Log
-from orchestrator.client.node_images import NodeImage
-from orchestrator.client.node_usage import FilesystemStats
+from orchestrator.client.nodes.images import NodeImage
+from orchestrator.client.nodes.usage import FilesystemStats
 from orchestrator.kubelet.garbage.pulled import PulledImage, PulledImages
-from orchestrator.kubelet.images import ImageStore
-from orchestrator.kubelet.record import PodState
+from orchestrator.kubelet.images.manager import ImageStore
+from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import FindLogins, Logins
 from orchestrator.kubelet.settings import ImagePolicy

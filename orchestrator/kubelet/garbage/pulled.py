@@ -10,7 +10,7 @@ from pathlib import Path
 import msgspec
 
 from actors.log import Log
-from orchestrator.client.node_images import NodeImage
+from orchestrator.client.nodes.images import NodeImage
 from orchestrator.kubelet.runtime.docker.mirrors import full_name
 
 log = Log(name="orchestrator.kubelet")

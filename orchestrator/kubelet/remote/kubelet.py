@@ -7,14 +7,14 @@ from typing import Any, assert_never
 import msgspec
 
 from actors import Actor, Exit, Refused, temporary
-from orchestrator.client.node import OpenAttach, OpenExec, OpenLog, OpenPort, SessionOpened
-from orchestrator.client.node_frames import SESSION_PATH, USAGE_PATH, OpenSessionMessage
-from orchestrator.client.node_images import ListImages, LoadImages, NodeImageList, RemoveImage
 from orchestrator.client.node_requests import NodeRequest
-from orchestrator.client.node_usage import NodeStats, NodeUsage, PodStats, PodUsage
-from orchestrator.kubelet.remote.door import KubeletClient
+from orchestrator.client.nodes.frames import SESSION_PATH, USAGE_PATH, OpenSessionMessage
+from orchestrator.client.nodes.images import ListImages, LoadImages, NodeImageList, RemoveImage
+from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, OpenPort, SessionOpened
+from orchestrator.client.nodes.usage import NodeStats, NodeUsage, PodStats, PodUsage
+from orchestrator.kubelet.remote.client import KubeletClient
 from orchestrator.kubelet.remote.stream import RemoteStream
-from orchestrator.kubelet.sessions import MAX_SESSIONS, SessionActor
+from orchestrator.kubelet.streaming.sessions import MAX_SESSIONS, SessionActor
 
 IMAGES_PATH = "podium/v1/images"
 

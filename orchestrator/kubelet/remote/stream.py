@@ -8,7 +8,7 @@ import aiohttp
 import msgspec
 
 from actors import Refused
-from orchestrator.client.node_frames import (
+from orchestrator.client.nodes.frames import (
     STDIN,
     Begun,
     Declined,

@@ -14,7 +14,7 @@ from typing import Protocol, runtime_checkable
 
 import msgspec
 
-from orchestrator.client.node_usage import CgroupStats
+from orchestrator.client.nodes.usage import CgroupStats
 from orchestrator.kubelet.support import RuntimeSupport
 
 FALLBACK_LINES, FALLBACK_BYTES = 80, 2048

@@ -17,8 +17,7 @@ import msgspec
 from actors import Clock
 from orchestrator.apimachinery.interned import intern_labels
 from orchestrator.apimachinery.timestamps import rfc3339_micro
-from orchestrator.client.node_images import NodeImageList
-from orchestrator.kubelet.runtime.answering import FinishedSession, HttpResponses, SimulatedHttpConnection, find_page
+from orchestrator.client.nodes.images import NodeImageList
 from orchestrator.kubelet.runtime.behaviour import Behaviour, run_seconds
 from orchestrator.kubelet.runtime.errors import ImageFailure, NoSuchContainer, RuntimeFailure, never_pull_error
 from orchestrator.kubelet.runtime.image_name import validate_image_name
@@ -41,6 +40,12 @@ from orchestrator.kubelet.runtime.runtime import (
     Sandbox,
     SandboxConfig,
     Session,
+)
+from orchestrator.kubelet.runtime.simulated_responses import (
+    FinishedSession,
+    HttpResponses,
+    SimulatedHttpConnection,
+    find_page,
 )
 from orchestrator.kubelet.runtime.simulated_world import DEFAULT_MACHINE as DEFAULT_MACHINE
 from orchestrator.kubelet.runtime.simulated_world import SimulatedWorld as SimulatedWorld

@@ -9,13 +9,13 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from orchestrator.api import yamltext
-from orchestrator.api.check import check_and_prune
-from orchestrator.api.jsontext import BodyParseError
+from orchestrator.api.codec import yamltext
+from orchestrator.api.codec.jsontext import BodyParseError
+from orchestrator.api.codec.type_check import check_and_prune
 from orchestrator.api.rules import find_rules
 from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.kubelet.pod import CONFIG_HASH, CONFIG_SOURCE
+from orchestrator.kubelet.pods.pod import CONFIG_HASH, CONFIG_SOURCE
 from orchestrator.kubelet.settings import CRITICAL_PRIORITY
 
 SUFFIXES = ("", ".yaml", ".yml", ".json", ".manifest")

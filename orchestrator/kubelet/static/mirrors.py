@@ -16,14 +16,14 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import PODS
-from orchestrator.client.node_usage import PodUsage
+from orchestrator.client.nodes.usage import PodUsage
 from orchestrator.client.recorder import WARNING, EventRecorder, InvolvedObject
-from orchestrator.kubelet.node_keeper import NodeReporter
-from orchestrator.kubelet.phase import is_terminal
-from orchestrator.kubelet.pod import CONFIG_MIRROR
-from orchestrator.kubelet.record import PodState
-from orchestrator.kubelet.status import HostInfo, pod_status
-from orchestrator.kubelet.status_writer import status_request
+from orchestrator.kubelet.node.reporter import NodeReporter
+from orchestrator.kubelet.pods.pod import CONFIG_MIRROR
+from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.status.phase import is_terminal
+from orchestrator.kubelet.status.pod_status import HostInfo, pod_status
+from orchestrator.kubelet.status.writer import status_request
 
 RETRY_SECONDS = 2.0
 """The delay before a failed write is tried again."""

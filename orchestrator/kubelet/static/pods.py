@@ -15,12 +15,12 @@ from orchestrator.apimachinery.encoded import Object, decode_part, encode, encod
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.kubelet.admission import host_ports
 from orchestrator.kubelet.messages import ManifestsChanged
-from orchestrator.kubelet.pod import CONFIG_SEEN
-from orchestrator.kubelet.record import PodState
+from orchestrator.kubelet.pods.pod import CONFIG_SEEN
+from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.static.manifests import ManifestReader, is_static_uid
 from orchestrator.kubelet.static.mirrors import MirrorPodManager
-from orchestrator.kubelet.status import HostInfo, pod_status
+from orchestrator.kubelet.status.pod_status import HostInfo, pod_status
 
 SCAN_SECONDS = 1.0
 """Interval for reading the manifests."""

@@ -19,9 +19,9 @@ from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import NODES, PODCERTIFICATEREQUESTS, SERVICEACCOUNTS
-from orchestrator.kubelet.pod import Pod
+from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.volumes.trust import normalize_chain
+from orchestrator.kubelet.volumes.trust_bundles import normalize_chain
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.types import CertificateIssuerPrivateKeyTypes

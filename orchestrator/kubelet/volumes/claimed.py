@@ -9,10 +9,10 @@ from typing import NamedTuple
 from actors.log import Log
 from orchestrator.api.volumes import LOCAL_PROVISIONER, PROVISIONED_BY
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.kubelet.pod import Pod
+from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.volumes.access import VolumeAccess
 from orchestrator.kubelet.volumes.ownership import ApplyFsGroup, apply_fs_group, has_fs_group
-from orchestrator.kubelet.volumes.readers import VolumeAccess
 from orchestrator.kubelet.volumes.sources import VolumeSources
 
 log = Log(name="orchestrator.kubelet")

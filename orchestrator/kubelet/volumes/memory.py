@@ -12,7 +12,7 @@ from pathlib import Path
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
-from orchestrator.kubelet.downward import PodPlacement
+from orchestrator.kubelet.container_config.downward import PodPlacement
 from orchestrator.kubelet.mountinfo import mount_points_below, read_mounts
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.ownership import apply_fs_group

@@ -5,17 +5,17 @@ from __future__ import annotations
 from pathlib import Path
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client.node_usage import FilesystemStats
+from orchestrator.client.nodes.usage import FilesystemStats
 from orchestrator.kubelet.csi.root import KubeletRoot
+from orchestrator.kubelet.csi.volume_spec import CsiVolumeSpec, from_inline_volume, from_persistent_volume
 from orchestrator.kubelet.csi.volumes import CsiVolumes
-from orchestrator.kubelet.csi.wanted import CsiVolumeSpec, from_inline_volume, from_persistent_volume
-from orchestrator.kubelet.pod import Pod
+from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.cri.address import INSTALL_COMMAND
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.process.figures import disk_usage
+from orchestrator.kubelet.runtime.process.proc_stats import disk_usage
+from orchestrator.kubelet.volumes.access import VolumeAccess, read_volume_access
+from orchestrator.kubelet.volumes.mount_timeout import run_with_timeout
 from orchestrator.kubelet.volumes.nfs import NfsExport, NfsVolumes, parse_export
-from orchestrator.kubelet.volumes.patience import run_with_timeout
-from orchestrator.kubelet.volumes.readers import VolumeAccess, read_volume_access
 from orchestrator.kubelet.volumes.sources import VolumeSources, claim_name
 
 MOUNTABLE_VOLUME_TYPES = ("csi", "nfs", "persistentVolumeClaim", "ephemeral")

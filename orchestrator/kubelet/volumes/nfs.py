@@ -16,7 +16,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.mountinfo import is_mounted, mount_points_below, read_mounts
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.volumes.patience import check_mount_responds
+from orchestrator.kubelet.volumes.mount_timeout import check_mount_responds
 
 PLUGIN = "kubernetes.io~nfs"
 MOUNT_HELPER = "mount.nfs"

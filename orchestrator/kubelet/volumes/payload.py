@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.kubelet.downward import PodPlacement, field_value, resource_value
-from orchestrator.kubelet.environment import decode_data
-from orchestrator.kubelet.pod import Pod
+from orchestrator.kubelet.container_config.downward import PodPlacement, field_value, resource_value
+from orchestrator.kubelet.container_config.environment import decode_data
+from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.volumes.access import DEFAULT_ACCESS, VolumeAccess
 from orchestrator.kubelet.volumes.atomic import Payload, PayloadFile
 from orchestrator.kubelet.volumes.certificates import PodCredential
-from orchestrator.kubelet.volumes.readers import DEFAULT_ACCESS, VolumeAccess
 from orchestrator.kubelet.volumes.sources import VolumeSources
-from orchestrator.kubelet.volumes.trust import collect_trust_anchors
+from orchestrator.kubelet.volumes.trust_bundles import collect_trust_anchors
 
 DEFAULT_MODE = 0o644
 TOKEN_MODE = 0o600

@@ -23,7 +23,7 @@ from orchestrator.client.kinds import (
     VOLUMEATTACHMENTS,
     Kind,
 )
-from orchestrator.kubelet.pod import Pod
+from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.certificates import PodCertificates
 

@@ -8,13 +8,14 @@ from pathlib import Path
 
 from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client.node_usage import FilesystemStats
+from orchestrator.client.nodes.usage import FilesystemStats
+from orchestrator.kubelet.container_config.downward import PodPlacement
 from orchestrator.kubelet.devices.plugins import DEFAULT_PLUGIN_FOLDER
-from orchestrator.kubelet.downward import PodPlacement
-from orchestrator.kubelet.pod import Pod
+from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.process.figures import disk_usage
+from orchestrator.kubelet.runtime.process.proc_stats import disk_usage
 from orchestrator.kubelet.runtime.runtime import FindLogins
+from orchestrator.kubelet.volumes.access import VolumeAccess, read_volume_access
 from orchestrator.kubelet.volumes.atomic import write_atomically
 from orchestrator.kubelet.volumes.claimed import ClaimedVolumes
 from orchestrator.kubelet.volumes.image import ImageVolumes
@@ -22,7 +23,6 @@ from orchestrator.kubelet.volumes.memory import create_memory_volume, memory_vol
 from orchestrator.kubelet.volumes.mounts import VolumeMounter
 from orchestrator.kubelet.volumes.ownership import ApplyFsGroup, apply_fs_group
 from orchestrator.kubelet.volumes.payload import build_volume_payload
-from orchestrator.kubelet.volumes.readers import VolumeAccess, read_volume_access
 from orchestrator.kubelet.volumes.removal import RemoveDirectory, remove_directory
 from orchestrator.kubelet.volumes.sources import VolumeSources
 

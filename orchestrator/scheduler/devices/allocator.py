@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from orchestrator.api.devices.allocation import MAX_DEVICES, tolerates
+from orchestrator.api.groups.devices.allocation import MAX_DEVICES, tolerates
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.scheduler.devices.capacity import ConsumedCapacity, compute_consumption, total_capacity
 from orchestrator.scheduler.devices.claims import DeviceClaim, RequestOption

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from random import Random
 
-from orchestrator.api.devices.allocation import allocation_results
+from orchestrator.api.groups.devices.allocation import allocation_results
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import DEVICECLASSES, DEVICETAINTRULES, RESOURCECLAIMS, Kind
 from orchestrator.scheduler.decision import Diagnosis

@@ -6,7 +6,7 @@ import json
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from orchestrator.api.devices.allocation import EXTENDED_CLAIM, allocation_results, device_id
+from orchestrator.api.groups.devices.allocation import EXTENDED_CLAIM, allocation_results, device_id
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 

@@ -6,13 +6,13 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
-from orchestrator.api.devices.allocation import DeviceId, rule_selects
-from orchestrator.api.devices.selectors import build_device_variable, evaluate_selector
+from orchestrator.api.groups.devices.allocation import DeviceId, rule_selects
+from orchestrator.api.groups.devices.selectors import build_device_variable, evaluate_selector
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
-from orchestrator.scheduler.node_facts import NodeInfo
-from orchestrator.scheduler.node_selector import NodeTerm, matches_node, parse_node_term
-from orchestrator.scheduler.terms import Labels
+from orchestrator.scheduler.constraints.node_selector import NodeTerm, matches_node, parse_node_term
+from orchestrator.scheduler.constraints.terms import Labels
+from orchestrator.scheduler.node_info import NodeInfo
 
 IMPLICIT_RESOURCE = "deviceclass.resource.kubernetes.io/"
 """Every DeviceClass provides an extended resource whose name is this prefix plus the name of the class."""

@@ -7,9 +7,9 @@ from random import Random
 from uuid import UUID
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.scheduler.constraints.node_selector import NAME_FIELD
 from orchestrator.scheduler.devices.allocator import DevicePick
 from orchestrator.scheduler.devices.claims import DeviceClaim, RequestOption
-from orchestrator.scheduler.node_selector import NAME_FIELD
 
 
 def build_allocation(

@@ -8,17 +8,17 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import NamedTuple
 
-from orchestrator.api.devices.allocation import MAX_CONSUMERS, allocation_results
-from orchestrator.api.devices.claims import MAX_ALTERNATIVES
+from orchestrator.api.groups.devices.allocation import MAX_CONSUMERS, allocation_results
+from orchestrator.api.groups.devices.claims import MAX_ALTERNATIVES
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.scheduler.constraints.node_selector import matches_node
 from orchestrator.scheduler.devices.allocator import AllocationError, DevicePick, DeviceSearch, StepLimitExceeded
 from orchestrator.scheduler.devices.claims import DeviceClaim, parse_claim
 from orchestrator.scheduler.devices.extended import RequestMapping, build_extended_requests
 from orchestrator.scheduler.devices.inventory import DeviceInventory, NodeDevices, parse_selector_terms
 from orchestrator.scheduler.devices.results import build_allocation
 from orchestrator.scheduler.devices.usage import DeviceUsage
-from orchestrator.scheduler.node_facts import NodeInfo
-from orchestrator.scheduler.node_selector import matches_node
+from orchestrator.scheduler.node_info import NodeInfo
 from orchestrator.scheduler.shape import Shape
 
 NOT_CREATED = "ResourceClaim not created yet"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from orchestrator.api.devices.allocation import DeviceId, allocation_results, device_id
+from orchestrator.api.groups.devices.allocation import DeviceId, allocation_results, device_id
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.scheduler.devices.inventory import PoolId

@@ -12,7 +12,7 @@ from functools import partial
 from weakref import WeakValueDictionary
 
 from actors import Clock
-from orchestrator.api.devices.allocation import (
+from orchestrator.api.groups.devices.allocation import (
     EXTENDED_CLAIM,
     FINALIZER,
     allocation_results,

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from orchestrator.scheduler.framework import Block, Filter, Nodes, Normalize, Score
-from orchestrator.scheduler.node_facts import NodeInfo
+from orchestrator.scheduler.node_info import NodeInfo
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Snapshot
 

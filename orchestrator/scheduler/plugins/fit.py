@@ -10,7 +10,7 @@ from itertools import pairwise
 import numpy as np
 
 from orchestrator.scheduler.framework import MAX_SCORE, Block, Filter, Nodes, Scope, Score
-from orchestrator.scheduler.plugin_args import CUSTOM_MAX_SCORE, LEAST_ALLOCATED, MOST_ALLOCATED, RATIO
+from orchestrator.scheduler.profiles.plugin_args import CUSTOM_MAX_SCORE, LEAST_ALLOCATED, MOST_ALLOCATED, RATIO
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import PODS, Ints
 

@@ -6,11 +6,11 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from orchestrator.scheduler.counters import AFFINITY, ANTI_AFFINITY, sum_by_domain
+from orchestrator.scheduler.constraints.counters import AFFINITY, ANTI_AFFINITY, sum_by_domain
+from orchestrator.scheduler.constraints.terms import PodTerm
 from orchestrator.scheduler.framework import MAX_SCORE, Block, Filter, Nodes, Scope, Score
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
-from orchestrator.scheduler.terms import PodTerm
 
 REASON_EXISTING = "node(s) didn't satisfy existing pods anti-affinity rules"
 REASON_AFFINITY = "node(s) didn't match pod affinity rules"

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Sequence
 
 import numpy as np
 
+from orchestrator.scheduler.constraints.node_selector import NAME_FIELD, NodeRequirement, NodeTerm, PreferredNodeTerm
 from orchestrator.scheduler.framework import Block, Filter, Nodes, Normalize, Scope, Score
-from orchestrator.scheduler.node_selector import NAME_FIELD, NodeRequirement, NodeTerm, PreferredNodeTerm
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from orchestrator.scheduler.constraints.taints import NO_SCHEDULE, UNSCHEDULABLE, Taint, is_tolerated
 from orchestrator.scheduler.framework import Block, Filter, Nodes, Scope
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Snapshot
-from orchestrator.scheduler.taints import NO_SCHEDULE, UNSCHEDULABLE, Taint, is_tolerated
 
 REASON = "node(s) were unschedulable"
 _TAINT = Taint(UNSCHEDULABLE, "", NO_SCHEDULE)

@@ -7,13 +7,13 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from orchestrator.scheduler.counters import Counts, sum_by_domain
+from orchestrator.scheduler.constraints.counters import Counts, sum_by_domain
+from orchestrator.scheduler.constraints.taints import has_untolerated_taint
+from orchestrator.scheduler.constraints.terms import HOSTNAME, SpreadRule
 from orchestrator.scheduler.framework import Nodes
 from orchestrator.scheduler.plugins.node_affinity import matching_nodes
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
-from orchestrator.scheduler.taints import has_untolerated_taint
-from orchestrator.scheduler.terms import HOSTNAME, SpreadRule
 
 
 class HardConstraint:

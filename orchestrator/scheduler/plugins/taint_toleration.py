@@ -9,15 +9,15 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from orchestrator.scheduler.framework import Block, Filter, Nodes, Normalize, Scope, Score
-from orchestrator.scheduler.shape import Shape
-from orchestrator.scheduler.snapshot import Ints, Snapshot
-from orchestrator.scheduler.taints import (
+from orchestrator.scheduler.constraints.taints import (
     PREFER_NO_SCHEDULE,
     Toleration,
     count_untolerated_soft_taints,
     has_untolerated_taint,
 )
+from orchestrator.scheduler.framework import Block, Filter, Nodes, Normalize, Scope, Score
+from orchestrator.scheduler.shape import Shape
+from orchestrator.scheduler.snapshot import Ints, Snapshot
 
 REASON = "node(s) had untolerated taint(s)"
 

@@ -10,8 +10,8 @@ from orchestrator.scheduler.framework import Block, Filter, Nodes
 from orchestrator.scheduler.plugins.node_affinity import match_any_term
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Mask, Snapshot
-from orchestrator.scheduler.volume_facts import ClaimInfo, StorageClassInfo, VolumeInfo
-from orchestrator.scheduler.volumes import PodClaims, VolumePlan, match_volumes
+from orchestrator.scheduler.volumes.info import ClaimInfo, StorageClassInfo, VolumeInfo
+from orchestrator.scheduler.volumes.state import PodClaims, VolumePlan, match_volumes
 
 REASON_NODE = "node(s) didn't match PersistentVolume's node affinity"
 REASON_UNBOUND = "node(s) didn't find available persistent volumes to bind"

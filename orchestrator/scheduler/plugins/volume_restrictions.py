@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from orchestrator.scheduler.framework import Block, Filter, Nodes
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Mask, Snapshot
-from orchestrator.scheduler.volume_facts import READ_WRITE_ONCE_POD
+from orchestrator.scheduler.volumes.info import READ_WRITE_ONCE_POD
 
 REASON_DISK = "node(s) had no available disk"
 REASON_CLAIM = (

@@ -11,8 +11,8 @@ from collections.abc import Callable, Sequence
 import lz4.block
 import msgspec
 
+from orchestrator.store.log.encryption import ENCRYPTED_MARKER, NONCE_BYTES, SECRET_PREFIXES, Keyring
 from orchestrator.store.protocol import CommittedChange
-from orchestrator.store.sealing import ENCRYPTED_MARKER, NONCE_BYTES, SECRET_PREFIXES, Keyring
 
 PLAIN = b"\0"
 """The first byte of a block that is not encrypted."""

@@ -14,10 +14,10 @@ from pathlib import Path
 
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.store.archive.blocks import BlockCodec, decode_changes
-from orchestrator.store.archive.keeping import ArchiveRetention
 from orchestrator.store.archive.protocol import HistoryPoint
+from orchestrator.store.archive.retention import ArchiveRetention
 from orchestrator.store.archive.segment import ArchiveSegment
-from orchestrator.store.fields import fields_match
+from orchestrator.store.mvcc.fields import fields_match
 from orchestrator.store.protocol import CommittedChange, Range, RangeReply, Value
 
 TARGET_SEGMENTS = 16

@@ -17,9 +17,10 @@ from typing import Any, TypeVar, assert_never
 from actors import Actor, AskTimeout, Exit, Ref, Refused
 from orchestrator.store.archive.blocks import BlockCodec, decode_changes
 from orchestrator.store.archive.files import ArchiveFiles, ArchiveTooSmall, NotRecorded
-from orchestrator.store.archive.keeping import ArchiveRetention
 from orchestrator.store.archive.protocol import NOT_KEPT, UNUSABLE, FindHistoryPoint, HistoryPoint, RecorderRequest
+from orchestrator.store.archive.retention import ArchiveRetention
 from orchestrator.store.errors import LogError, UnknownFormat
+from orchestrator.store.log.encryption import load_keys
 from orchestrator.store.protocol import (
     ChangesSinceReply,
     CommittedChange,
@@ -34,7 +35,6 @@ from orchestrator.store.protocol import (
     StoreRequest,
     StoreStatus,
 )
-from orchestrator.store.sealing import load_keys
 
 POLL_SECONDS = 0.25
 """How often the recorder asks for changes. The store keeps its last thousand changes uncompressed."""

@@ -9,11 +9,11 @@ import sys
 from pathlib import Path
 
 from orchestrator.apiserver.flags import FlagError
-from orchestrator.daemon.loop import new_loop
-from orchestrator.store.memory_log import MemoryLog
-from orchestrator.testing.envtest.asked import RelayRequest, read_relay_request
+from orchestrator.cluster.host.loop import new_loop
+from orchestrator.store.log.memory_log import MemoryLog
+from orchestrator.testing.envtest.apiserver import EnvtestApiServer
 from orchestrator.testing.envtest.flags import build_settings, parse_flags
-from orchestrator.testing.envtest.plane import EnvtestApiServer
+from orchestrator.testing.envtest.request import RelayRequest, read_relay_request
 
 
 def run_environment(request: RelayRequest, parent_socket: socket.socket) -> None:

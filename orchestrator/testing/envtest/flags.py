@@ -9,8 +9,8 @@ from typing import Any
 
 from orchestrator.apimachinery.durations import parse_go_duration
 from orchestrator.apiserver.flags import FLAGS, FlagError, resolve_flags
-from orchestrator.daemon.config import ClusterConfig
-from orchestrator.daemon.errors import ConfigError
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.errors import ConfigError
 
 SUPPORTED_FLAGS = (
     *("bind-address", "cert-dir", "client-ca-file", "event-ttl", "secure-port", "service-account-issuer"),

@@ -10,11 +10,11 @@ from actors.clock import LoopClock
 from actors.remoting.security import Secret
 from actors.system import Tap
 from actors.testing.network import MemoryNetwork
-from orchestrator.composition.membership import PeerTransportConfig, format_system_name
+from orchestrator.cluster.membership import PeerTransportConfig, format_system_name
 from orchestrator.embedding import faults
 from orchestrator.embedding.cluster import Cluster
-from orchestrator.embedding.disk import SimulatedDisk
 from orchestrator.embedding.faults import Fault
+from orchestrator.embedding.injection.disk import SimulatedDisk
 from orchestrator.embedding.members import Membership
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime

@@ -9,9 +9,9 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object, decode_parts
 from orchestrator.store.commands import CompactCommand, decode_command
-from orchestrator.store.history import ChangeRecord
-from orchestrator.store.machine import StateMachine
-from orchestrator.store.memory_log import MemoryLog
+from orchestrator.store.log.memory_log import MemoryLog
+from orchestrator.store.mvcc.history import ChangeRecord
+from orchestrator.store.mvcc.machine import StateMachine
 
 
 class Cause(msgspec.Struct, frozen=True, array_like=True):

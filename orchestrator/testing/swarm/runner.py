@@ -11,7 +11,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import CONFIGMAPS, PODS
-from orchestrator.composition.identities import build_node_identity
+from orchestrator.cluster.identities import build_node_identity
 from orchestrator.controllers.registry import CONTROLLERS
 from orchestrator.embedding.cluster import Cluster
 from orchestrator.embedding.faults import Compact, CutWatches, Falter, Heal, Lag, PowerOn

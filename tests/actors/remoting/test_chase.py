@@ -11,7 +11,7 @@ import msgspec
 import pytest
 
 from actors import Actor, Ask, AskTimeout, Ref, Refused, System
-from actors.asks import CYCLE
+from actors._core.asks import CYCLE
 from actors.remoting import chase, handshake, peer
 from actors.remoting.errors import ConnectionViolation
 from actors.testing import MemoryNetwork

@@ -19,9 +19,9 @@ from yarl import URL
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.aggregation.front_proxy import CLIENT_NAME, FrontProxy
 from orchestrator.apiserver.aggregation.reading import read_aggregated_document
-from orchestrator.apiserver.certs import make_ca, make_client_cert, make_serving_cert, server_context
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.client.protocol import Identity, Target
+from orchestrator.pki.certificates import make_ca, make_client_cert, make_serving_cert, server_context
 from tests.apiserver.harness import ApiServerHarness
 
 pytestmark = pytest.mark.real_loop

@@ -15,7 +15,7 @@ import pytest
 from orchestrator.apiserver.audit.policy import read_policy
 from orchestrator.apiserver.audit.settings import AuditSettings, LogSettings
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.http.door import HttpServer
+from orchestrator.apiserver.http.server import HttpServer
 from tests.apiserver.harness import ApiServerHarness, config_map, start_api_server
 
 pytestmark = pytest.mark.real_loop

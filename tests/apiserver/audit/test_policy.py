@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from orchestrator.apiserver.audit.policy import AuditLevel, Policy, read_policy
-from orchestrator.apiserver.rbac import RequestAttributes
+from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.client.protocol import Identity
 
 JANE = Identity("jane", ("dev", "system:authenticated"))

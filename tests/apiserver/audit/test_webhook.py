@@ -12,7 +12,7 @@ import pytest
 from orchestrator.apiserver.audit.policy import read_policy
 from orchestrator.apiserver.audit.settings import AuditSettings, WebhookSettings
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.service import read_service
+from orchestrator.apiserver.webhook_service import read_service
 from tests.apiserver.harness import ApiServerHarness, config_map, start_api_server
 from tests.apiserver.outside import Outside, outside
 

@@ -13,7 +13,7 @@ from orchestrator.apiserver.config import ServerConfig
 from orchestrator.client.protocol import Identity, Verb
 from tests.apiserver.harness import ApiServerHarness, body_of, request, start_api_server
 from tests.apiserver.outside import Outside, outside
-from tests.apiserver.special.test_claim_status import GPU, allocated_claim, change, report
+from tests.apiserver.registry.test_claim_status import GPU, allocated_claim, change, report
 
 pytestmark = pytest.mark.real_loop
 RBAC = {"type": "RBAC", "name": "rbac"}

@@ -18,8 +18,8 @@ import msgspec
 import orjson
 from aiohttp import web
 
-from orchestrator.apiserver.certs import CertKeyPair, make_ca, make_serving_cert
 from orchestrator.client.protocol import Options, PatchType, Request, Response, Verb
+from orchestrator.pki.certificates import CertKeyPair, make_ca, make_serving_cert
 from tests.apiserver.harness import ApiServerHarness, request
 
 Object = dict[str, Any]

@@ -11,10 +11,10 @@ import pytest
 from actors import System
 from orchestrator.apiserver.bootstrap.flow_control import AUTO_UPDATE
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.http.door import HttpServer
+from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.apiserver.server import ApiServer
 from orchestrator.client.protocol import Identity
-from orchestrator.store.memory_log import MemoryLog
+from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.store import Store
 from tests.apiserver.harness import ApiServerHarness, body_of, start_api_server
 

@@ -2,9 +2,9 @@ from __future__ import annotations
 
 import pytest
 
+from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.bootstrap.flow_control import build_flow_control_objects
 from orchestrator.apiserver.flowcontrol.schemas import match_flow_schema, read_schema
-from orchestrator.apiserver.rbac import RequestAttributes
 from orchestrator.client.protocol import Identity
 
 SCHEMAS = sorted(read_schema(obj) for obj in build_flow_control_objects() if obj["kind"] == "FlowSchema")

@@ -6,8 +6,8 @@ import pytest
 from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.http.door import HttpServer
 from orchestrator.apiserver.http.routing import ANY_METHOD, CORE_RESOURCES, Access, Middleware, Route, Router
+from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.ui.routes import list_ui_routes
 
 ROUTES = HttpServer(None, ServerConfig(), report=dict, extra_routes=list_ui_routes()).list_routes()

@@ -10,7 +10,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from orchestrator.apiserver.kubelets.container_metrics import container_metrics
 from orchestrator.apiserver.kubelets.pod_metrics import kubelet_metrics, resource_metrics
 from orchestrator.apiserver.kubelets.summary import build_summary
-from orchestrator.client.node_usage import (
+from orchestrator.client.nodes.usage import (
     CgroupStats,
     ContainerTermination,
     ContainerUsage,

@@ -15,12 +15,12 @@ import aiohttp
 import pytest
 
 from actors import temporary
-from orchestrator.apiserver.certs import make_ca, make_client_cert, make_serving_cert, server_context
-from orchestrator.apiserver.door_messages import Backend
+from orchestrator.apiserver.frontend_messages import Backend
 from orchestrator.apiserver.kubelets.port import KubeletPort
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES, PODS, SERVICEACCOUNTS, Kind
-from orchestrator.composition.identities import build_node_identity
+from orchestrator.cluster.identities import build_node_identity
+from orchestrator.pki.certificates import make_ca, make_client_cert, make_serving_cert, server_context
 from tests.apiserver.kubelet import StreamKubelet
 from tests.controllers.control_plane import start_control_plane
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from orchestrator import Cluster
-from orchestrator.apiserver.door_messages import FindRevision, ReadHistory
+from orchestrator.apiserver.frontend_messages import FindRevision, ReadHistory
 from orchestrator.apiserver.reads.history import VersionCollector
 from orchestrator.client.protocol import ApiRequest, Identity, Options, Request, Response, Target, Verb
 from orchestrator.store.protocol import CommittedChange, Compact, Get, Value

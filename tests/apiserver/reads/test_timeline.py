@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator import Cluster
-from orchestrator.apiserver.door_messages import ReadTimeline
+from orchestrator.apiserver.frontend_messages import ReadTimeline
 from orchestrator.client.protocol import Identity
 from tests.apiserver.harness import ADMIN
 from tests.apiserver.reads.test_past import ROLE, secret

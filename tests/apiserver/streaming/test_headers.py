@@ -3,7 +3,7 @@ from __future__ import annotations
 from multidict import CIMultiDict, CIMultiDictProxy
 
 from orchestrator.apiserver.streaming.headers import request_headers, response_headers
-from orchestrator.forwarding.headers import upgrade_protocol
+from orchestrator.http.headers import upgrade_protocol
 
 
 def proxied(**headers: str) -> CIMultiDictProxy[str]:

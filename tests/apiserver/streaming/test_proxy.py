@@ -16,12 +16,12 @@ import pytest
 from aiohttp import web
 
 from orchestrator.apiserver.admission.plugins import Plugin
-from orchestrator.apiserver.certs import make_ca, make_serving_cert, server_context
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.door_messages import FindBackend
+from orchestrator.apiserver.frontend_messages import FindBackend
 from orchestrator.apiserver.streaming.links import MAX_HTML_BYTES
 from orchestrator.apiserver.writes.write import Operation, Write
 from orchestrator.client.protocol import Identity
+from orchestrator.pki.certificates import make_ca, make_serving_cert, server_context
 from tests.apiserver.harness import ApiServerHarness, pod, start_api_server
 from tests.apiserver.kubelet import StreamKubelet
 

@@ -10,9 +10,9 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from orchestrator.forwarding.spdy import DICTIONARY, DataReceived, SpdyConnection
+from orchestrator.http.spdy import DICTIONARY, DataReceived, SpdyConnection
 from tests.apiserver.streaming.test_proxy import LOOPBACK, PODS, PodProxyHarness, start_pod_proxy
-from tests.forwarding.test_spdy import syn_stream
+from tests.http.test_spdy import syn_stream
 
 pytestmark = pytest.mark.real_loop
 V4 = "v4.channel.k8s.io"

@@ -4,7 +4,7 @@ from typing import Any
 
 from actors import Actor, Ask, Ref, System
 from orchestrator.apiserver.streaming.sink import KubeletSession
-from orchestrator.client.node import OpenLog, Output, SessionFinished, SessionOpened
+from orchestrator.client.nodes.sessions import OpenLog, Output, SessionFinished, SessionOpened
 
 
 class Log(Actor):

@@ -13,7 +13,7 @@ from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.server import ApiServer
 from orchestrator.apiserver.writes.commit import SERVICE_RANGES_KEY
 from orchestrator.client.protocol import Response
-from orchestrator.store.memory_log import MemoryLog
+from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import Get
 from orchestrator.store.store import Store
 from tests.apiserver.harness import ApiServerHarness, body_of

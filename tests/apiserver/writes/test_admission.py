@@ -12,8 +12,8 @@ import pytest
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.admission.plugins import Plugin
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.door_messages import LocatePod
-from orchestrator.apiserver.fairness import MAX_RUNNING_PER_USER
+from orchestrator.apiserver.flowcontrol.fairness import MAX_RUNNING_PER_USER
+from orchestrator.apiserver.frontend_messages import LocatePod
 from orchestrator.apiserver.writes.write import Operation, Write
 from orchestrator.client.protocol import Options, PatchType, Request, Response, Verb
 from tests.apiserver.harness import ADMIN, ApiServerHarness, body_of, config_map, pod, request

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from orchestrator.apimachinery.encoded import decode_part, encode_part
-from orchestrator.apiserver.writes.cache import TEMPLATE_SPECS
-from orchestrator.apiserver.writes.pieces import compile_paths, extract_placeholders
+from orchestrator.apiserver.writes.msgpack_template import compile_paths, extract_placeholders
+from orchestrator.apiserver.writes.template_cache import TEMPLATE_SPECS
 from orchestrator.client.protocol import Verb
 
 BINDING = TEMPLATE_SPECS["v1", "pods", "binding", Verb.CREATE]

@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.http.bodies import encode_body, encode_patch
+from orchestrator.apiserver.http.encoding.bodies import encode_body, encode_patch
 from orchestrator.client.protocol import Options, PatchType, Request, Response, Verb
 from tests.apiserver.harness import ApiServerHarness, body_of, define, request, start_api_server
 

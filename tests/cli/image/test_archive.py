@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.image.archive import FULL_NAME_ANNOTATION, REFERENCE_ANNOTATION, add_tar_entry, prepare_archive
-from orchestrator.cli.terminal import CommandError
 
 LAYER = b"a layer"
 

@@ -9,7 +9,7 @@ import pytest
 from textual.widgets import DataTable, RichLog, Static
 
 from orchestrator.cli.live.app import TopApp
-from orchestrator.cli.live.reading import ClusterSnapshot, Row, TablePage, build_page, filter_rows
+from orchestrator.cli.live.snapshot import ClusterSnapshot, Row, TablePage, build_page, filter_rows
 
 pytestmark = pytest.mark.real_loop
 COLUMNS = ("Namespace", "Name", "Age")

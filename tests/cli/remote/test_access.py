@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import access
-from orchestrator.cli.terminal import CommandError
 
 CONFIG = """
 current-context: {name}

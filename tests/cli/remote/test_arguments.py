@@ -2,8 +2,8 @@ from __future__ import annotations
 
 import pytest
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.arguments import Selection, parse_selections, select_objects, select_one_object
-from orchestrator.cli.terminal import CommandError
 from tests.cli.resources import DEPLOYMENTS, NODES, PODS, SERVICES, session
 
 

@@ -7,6 +7,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import pytest
 
 from orchestrator import StatusError
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.connection import (
     ApiConnection,
     ApiError,
@@ -15,7 +16,6 @@ from orchestrator.cli.remote.connection import (
     format_query,
     format_status_message,
 )
-from orchestrator.cli.terminal import CommandError
 from orchestrator.client.kubeconfig import ClusterAccess
 
 

@@ -5,10 +5,10 @@ from typing import Any, cast
 
 import pytest
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import discovery
 from orchestrator.cli.remote.connection import ApiConnection
 from orchestrator.cli.remote.discovery import Discovery, find_by_name
-from orchestrator.cli.terminal import CommandError
 from tests.cli.resources import DEPLOYMENTS, METRIC_PODS, OLD_DEPLOYMENTS, PODS, SERVED, Answers
 
 DEPLOYMENT = {

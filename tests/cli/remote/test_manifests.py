@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import manifests
-from orchestrator.cli.terminal import CommandError
 
 POD = "apiVersion: v1\nkind: Pod\nmetadata: {name: %s}\n"
 

@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import pods
-from orchestrator.cli.terminal import CommandError
 
 
 def pod(name: str, phase: str = "Running", ready: str = "True", **metadata: Any) -> dict[str, Any]:

@@ -5,8 +5,8 @@ import json
 import pytest
 import yaml
 
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.show import output
-from orchestrator.cli.terminal import CommandError
 from tests.cli.resources import DEPLOYMENTS, PODS
 
 POD = {"kind": "Pod", "apiVersion": "v1", "metadata": {"name": "a", "managedFields": [{"manager": "x"}]}}

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.verb.explain import format_explanation, parse_field_path
 from tests.cli.resources import DEPLOYMENTS, PODS, session
 

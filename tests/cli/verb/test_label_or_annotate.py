@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.verb.label_or_annotate import find_conflicting_keys, split_targets_and_changes
 
 

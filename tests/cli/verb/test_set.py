@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.verb.set import (
     build_containers_patch,
     build_env_patch,

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.cli.terminal import CommandError
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.verb.wait import explain_timeout, parse_goal
 
 

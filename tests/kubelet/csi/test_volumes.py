@@ -29,12 +29,12 @@ from orchestrator.client.kinds import (
     VOLUMEATTACHMENTS,
 )
 from orchestrator.kubelet.csi.root import KubeletRoot
+from orchestrator.kubelet.csi.volume_spec import attachment_name
 from orchestrator.kubelet.csi.volumes import CsiVolumes
-from orchestrator.kubelet.csi.wanted import attachment_name
-from orchestrator.kubelet.pod import Pod, PodMetadata, PodSpec
+from orchestrator.kubelet.pods.pod import Pod, PodMetadata, PodSpec
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.volumes.access import VolumeAccess
 from orchestrator.kubelet.volumes.mounts import VolumeMounter
-from orchestrator.kubelet.volumes.readers import VolumeAccess
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from tests.controllers.harness import ControllerHarness
 from tests.csi.driver import NAME, TOPOLOGY, Driver, link

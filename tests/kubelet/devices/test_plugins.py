@@ -14,7 +14,7 @@ pytest.importorskip("grpclib")
 from grpclib.exceptions import GRPCError
 
 from orchestrator.kubelet.devices.plugins import DevicePlugins
-from orchestrator.kubelet.node import NodeConfig, node_status
+from orchestrator.kubelet.node.objects import NodeConfig, node_status
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Device, MachineInfo
 from tests.kubelet.devices.plugin import RESOURCE, Plugin

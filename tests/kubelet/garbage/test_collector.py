@@ -11,28 +11,28 @@ import pytest
 
 from actors import LoopClock, System
 from orchestrator.client.client import Client
-from orchestrator.client.fake import FakeApi
 from orchestrator.client.kinds import PODS
 from orchestrator.client.mailbox import MailboxTransport
-from orchestrator.client.node_images import NodeImage
-from orchestrator.client.node_usage import FilesystemStats, MachineUsage
+from orchestrator.client.nodes.images import NodeImage
+from orchestrator.client.nodes.usage import FilesystemStats, MachineUsage
 from orchestrator.client.protocol import Identity
 from orchestrator.client.recorder import EventRecorder
 from orchestrator.kubelet.garbage.collector import ImageCollector
 from orchestrator.kubelet.garbage.pulled import PulledImages
-from orchestrator.kubelet.heartbeats import HeartbeatScheduler
 from orchestrator.kubelet.kubelet import Kubelet
-from orchestrator.kubelet.node import NodeConfig
-from orchestrator.kubelet.prober import SimulatedProber
-from orchestrator.kubelet.record import PodState
-from orchestrator.kubelet.registrations import RegistrationLimiter
+from orchestrator.kubelet.node.heartbeats import HeartbeatScheduler
+from orchestrator.kubelet.node.objects import NodeConfig
+from orchestrator.kubelet.node.registrations import RegistrationLimiter
+from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.probes.prober import SimulatedProber
 from orchestrator.kubelet.runtime.behaviour import Behaviours
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import FindLogins, Logins
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
 from orchestrator.kubelet.settings import ImagePolicy
-from tests.kubelet.pods import container, manifest
-from tests.kubelet.test_pressure import RealMaterials
+from tests.client.fake import FakeApi
+from tests.kubelet.eviction.test_pressure import RealMaterials
+from tests.kubelet.pod_builders import container, manifest
 
 GIB = 1024**3
 USUAL = ImagePolicy()

@@ -16,16 +16,16 @@ import pytest
 
 from actors import Actor, Ref, Refused, System, temporary
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.apiserver.certs import make_ca, make_client_cert, make_serving_cert, server_context
-from orchestrator.apiserver.door_messages import Backend
+from orchestrator.apiserver.frontend_messages import Backend
 from orchestrator.apiserver.kubelets.port import KubeletPort
 from orchestrator.apiserver.streaming.sink import KubeletSession
-from orchestrator.client.joining import KUBELET_AUTHORITY_ANNOTATION
-from orchestrator.client.node import OpenExec, OpenLog, OpenPort, SessionFinished
-from orchestrator.client.node_usage import NodeStats, PodStats
-from orchestrator.composition.identities import build_node_identity
-from orchestrator.kubelet.remote.door import KubeletClient
+from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
+from orchestrator.client.nodes.sessions import OpenExec, OpenLog, OpenPort, SessionFinished
+from orchestrator.client.nodes.usage import NodeStats, PodStats
+from orchestrator.cluster.identities import build_node_identity
+from orchestrator.kubelet.remote.client import KubeletClient
 from orchestrator.kubelet.remote.kubelet import RemoteKubelet
+from orchestrator.pki.certificates import make_ca, make_client_cert, make_serving_cert, server_context
 from tests.apiserver.kubelet import StreamKubelet
 from tests.controllers.control_plane import start_control_plane
 

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from orchestrator.kubelet.runtime.docker.logs import read_log
+from orchestrator.kubelet.runtime.docker.logs.reader import read_log
 from orchestrator.kubelet.runtime.runtime import LogOptions
 from tests.kubelet.runtime.test_log_entries import frame
 

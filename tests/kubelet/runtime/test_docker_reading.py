@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.kubelet.runtime.docker.reading import read_stats
+from orchestrator.kubelet.runtime.docker.parsing import read_stats
 
 
 @pytest.mark.parametrize(

@@ -7,9 +7,9 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from orchestrator.kubelet.runtime.answering import FinishedSession
 from orchestrator.kubelet.runtime.errors import ExecTimeout
 from orchestrator.kubelet.runtime.exec import MAX_EXEC_OUTPUT, collect_exec_result
+from orchestrator.kubelet.runtime.simulated_responses import FinishedSession
 
 PIECE = 1000
 

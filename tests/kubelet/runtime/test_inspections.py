@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import asyncio
 
-from orchestrator.kubelet.runtime.docker.inspections import InspectCache
+from orchestrator.kubelet.runtime.docker.inspect_cache import InspectCache
 
 
 class Engine:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.kubelet.runtime.docker.log_entries import (
+from orchestrator.kubelet.runtime.docker.logs.entries import (
     ENTRY_BYTES,
     LineJoiner,
     LogEntry,

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from orchestrator.kubelet.runtime.docker.pace import ConcurrencyLimiter
+from orchestrator.kubelet.runtime.docker.limiter import ConcurrencyLimiter
 
 
 async def waits(pace: ConcurrencyLimiter, *durations: float) -> list[float]:

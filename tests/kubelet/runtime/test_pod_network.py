@@ -13,7 +13,7 @@ from orchestrator.kubelet.runtime.docker.pod_network import (
     network_spec,
     skip_duplicate_address_detection,
 )
-from orchestrator.kubelet.runtime.docker.resolvers import add_resolv_conf_mount, write_resolv_conf
+from orchestrator.kubelet.runtime.docker.resolv_conf import add_resolv_conf_mount, write_resolv_conf
 from orchestrator.kubelet.runtime.docker.specification import sandbox_spec
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, Mount, SandboxConfig
 

@@ -11,14 +11,14 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.daemon.ports import free_port
+from orchestrator.cluster.host.ports import free_port
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.process.disk import end_shim, shim_pid
-from orchestrator.kubelet.runtime.process.figures import start_ticks
 from orchestrator.kubelet.runtime.process.images import ImagePrograms
-from orchestrator.kubelet.runtime.process.link import is_shim_listening
 from orchestrator.kubelet.runtime.process.network import LoopbackNetwork
+from orchestrator.kubelet.runtime.process.pod_files import end_shim, shim_pid
+from orchestrator.kubelet.runtime.process.proc_stats import start_ticks
 from orchestrator.kubelet.runtime.process.runtime import ProcessRuntime
+from orchestrator.kubelet.runtime.process.shim_client import is_shim_listening
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, HostPort, LogOptions, Mount, RunState, SandboxConfig
 from tests.kubelet.runtime_conformance import ANY, REAL, UID, Kit, Promise, find, run, sandbox, text, wait_for
 

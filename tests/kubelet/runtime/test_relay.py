@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from orchestrator.composition.second_family import has_ipv6
-from orchestrator.daemon.ports import free_port
+from orchestrator.cluster.host.ports import free_port
+from orchestrator.cluster.network.dual_stack import has_ipv6
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.host_ports import HostPortForwarder
 from orchestrator.kubelet.runtime.process.relay import UdpRelay

@@ -8,11 +8,11 @@ from math import inf
 import pytest
 
 from actors import LoopClock
+from orchestrator.kubelet.node.usage import pod_usages
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule
 from orchestrator.kubelet.runtime.errors import ImageFailure, RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, ContainerRole, LogOptions, RunState, SandboxConfig
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
-from orchestrator.kubelet.usage import pod_usages
 from tests.kubelet.runtime_conformance import ANY, UID, Kit, Promise, find, run, sandbox, text
 
 

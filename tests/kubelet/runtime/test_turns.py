@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from orchestrator.kubelet.runtime.docker.turns import GroupLock
+from orchestrator.kubelet.runtime.docker.group_lock import GroupLock
 
 
 class Log:

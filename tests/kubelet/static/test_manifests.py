@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.apiserver.nodes.references import find_api_reference
+from orchestrator.apiserver.authorization.nodes.references import find_api_reference
 from orchestrator.kubelet.static.manifests import ManifestReader
 
 WEB = "apiVersion: v1\nkind: Pod\nmetadata:\n  name: web\nspec:\n  containers:\n  - {name: app, image: 'web:1'}\n"

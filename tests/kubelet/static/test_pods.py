@@ -10,11 +10,11 @@ from typing import Any
 import pytest
 
 from orchestrator.client.kinds import EVENTS, NAMESPACES, NODES, PODS, Kind
-from orchestrator.client.node_usage import PodStats
-from orchestrator.composition.cluster import ClusterRuntime
-from orchestrator.composition.identities import ADMIN_IDENTITY
-from orchestrator.daemon.config import ClusterConfig
-from orchestrator.embedding.reasons import find_reason
+from orchestrator.client.nodes.usage import PodStats
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.identities import ADMIN_IDENTITY
+from orchestrator.cluster.runtime import ClusterRuntime
+from orchestrator.embedding.diagnosis import find_reason
 from orchestrator.kubelet.runtime.runtime import RunState
 from tests.kubelet.static.test_manifests import WEB
 

@@ -14,13 +14,13 @@ from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from actors import System
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.client import Client
-from orchestrator.client.fake import FakeApi
 from orchestrator.client.kinds import NODES, PODCERTIFICATEREQUESTS, SERVICEACCOUNTS
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Identity
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.certificates import PodCertificates, PodCredential, generate_key
-from tests.kubelet.pods import container, manifest, view
+from tests.client.fake import FakeApi
+from tests.kubelet.pod_builders import container, manifest, view
 
 pytestmark = pytest.mark.real_loop
 

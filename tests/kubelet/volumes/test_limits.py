@@ -6,9 +6,9 @@ import os
 from pathlib import Path
 from typing import Any
 
-from orchestrator.kubelet.disk_limits import check_storage_limits
+from orchestrator.kubelet.eviction.disk_limits import check_storage_limits
 from orchestrator.kubelet.volumes.limits import check_size_limits, measure_disk_usage
-from tests.kubelet.pods import container, observed, pod, running
+from tests.kubelet.pod_builders import container, observed, pod, running
 
 SPEC = {
     "volumes": [

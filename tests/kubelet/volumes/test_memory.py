@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.kubelet.downward import PodPlacement
+from orchestrator.kubelet.container_config.downward import PodPlacement
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes import memory
 from orchestrator.kubelet.volumes.memory import create_memory_volume, memory_volume_size, release_memory_volumes

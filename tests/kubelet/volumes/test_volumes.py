@@ -12,12 +12,12 @@ import pytest
 from actors import LoopClock
 from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, SECRETS
 from orchestrator.client.protocol import Identity
-from orchestrator.kubelet.downward import PodPlacement
+from orchestrator.kubelet.container_config.downward import PodPlacement
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from orchestrator.kubelet.volumes.volumes import PodVolumes
 from tests.harness import FakeApiHarness
-from tests.kubelet.pods import container, manifest, view
+from tests.kubelet.pod_builders import container, manifest, view
 
 pytestmark = pytest.mark.real_loop
 

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 import yaml
 
-from orchestrator.api.openapi_types import from_openapi
+from orchestrator.api.openapi.custom_types import from_openapi
 from orchestrator.api.schema import Resource, Subresource, Type, schema
 from tests.oracle.cases import APPLY, JSON_PATCH, MERGE, NAMESPACE, STRATEGIC, TABLE, Case, collection, manifests, typed
 from tests.oracle.facts import FILLED_LATER

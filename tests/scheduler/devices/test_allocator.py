@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.devices.allocation import allocation_results
+from orchestrator.api.groups.devices.allocation import allocation_results
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.scheduler.devices.extended import build_extended_requests
 from orchestrator.scheduler.devices.state import FAILED, INVALID_POOLS, NO_DEVICES, TIMED_OUT, DeviceState
-from orchestrator.scheduler.node_facts import NodeInfo
+from orchestrator.scheduler.node_info import NodeInfo
 from orchestrator.scheduler.shape import DeviceClaims, shape_of
 from tests.scheduler.devices.objects import DRIVER, claim, device, device_class, exactly, gpus, option, rule
 from tests.scheduler.devices.objects import resource_slice as on

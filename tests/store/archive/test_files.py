@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from orchestrator.store.archive.files import ArchiveFiles, ArchiveTooSmall, NotRecorded
-from orchestrator.store.archive.keeping import ArchiveRetention
+from orchestrator.store.archive.retention import ArchiveRetention
 from orchestrator.store.protocol import CommittedChange, Range, Value
 
 SECONDS = int(os.environ.get("PODIUM_SECONDS", "50"))

@@ -13,16 +13,16 @@ from typing import Any
 import pytest
 
 from actors import Mailbox, Ref, Refused, System, child
-from orchestrator.raft.config import decode_config
-from orchestrator.raft.entry import HardState, LogEntry
 from orchestrator.store.archive import files
-from orchestrator.store.archive.keeping import ArchiveRetention
 from orchestrator.store.archive.protocol import NOT_KEPT, FindHistoryPoint
 from orchestrator.store.archive.recorder import HistoryRecorder
+from orchestrator.store.archive.retention import ArchiveRetention
 from orchestrator.store.commands import Command, decode_command
-from orchestrator.store.machine import StateMachine
-from orchestrator.store.memory_log import MemoryLog
+from orchestrator.store.log.memory_log import MemoryLog
+from orchestrator.store.mvcc.machine import StateMachine
 from orchestrator.store.protocol import Batch, Change, Compact, Get, GetKeyChanges, Range, Txn, Value
+from orchestrator.store.raft.config import decode_config
+from orchestrator.store.raft.entry import HardState, LogEntry
 from orchestrator.store.store import Store
 
 pytestmark = pytest.mark.real_loop

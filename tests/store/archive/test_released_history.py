@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.store.archive.files import ArchiveFiles
-from orchestrator.store.archive.keeping import ArchiveRetention
+from orchestrator.store.archive.retention import ArchiveRetention
 from orchestrator.store.protocol import Range
 
 RELEASED = Path(__file__).parent.parent / "released"

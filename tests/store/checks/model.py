@@ -3,8 +3,6 @@ commands."""
 
 from __future__ import annotations
 
-from orchestrator.raft.config import decode_config
-from orchestrator.raft.entry import LogEntry
 from orchestrator.store.commands import (
     Command,
     GrantLeaseCommand,
@@ -13,8 +11,10 @@ from orchestrator.store.commands import (
     WriteCommand,
     decode_command,
 )
-from orchestrator.store.machine import ApplyResult, StateMachine
+from orchestrator.store.mvcc.machine import ApplyResult, StateMachine
 from orchestrator.store.protocol import BatchReply, Change, TxnReply
+from orchestrator.store.raft.config import decode_config
+from orchestrator.store.raft.entry import LogEntry
 from tests.store.checks import Violation
 
 Event = tuple[int, str, bool]

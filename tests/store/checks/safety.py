@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from orchestrator.raft.config import decode_config
-from orchestrator.raft.core import Raft
-from orchestrator.raft.entry import LogEntry
-from orchestrator.store.machine import ApplyResult
+from orchestrator.store.mvcc.machine import ApplyResult
+from orchestrator.store.raft.config import decode_config
+from orchestrator.store.raft.core import Raft
+from orchestrator.store.raft.entry import LogEntry
 from tests.store.checks import Violation
 
 

@@ -13,8 +13,8 @@ import time
 from collections import defaultdict
 from pathlib import Path
 
-from orchestrator.composition.pki import ensure_member_certificate
-from orchestrator.daemon.loop import new_loop
+from orchestrator.cluster.host.loop import new_loop
+from orchestrator.cluster.keys import ensure_member_certificate
 from tests.store.checks import Violation
 from tests.store.members.faults import KINDS, Kind, drawn
 from tests.store.members.life import Lived, live

@@ -10,7 +10,7 @@ from typing import Any
 
 import orjson
 
-from orchestrator.store.gateway.errors import BUSY, NO_LEADER, NO_SPACE
+from orchestrator.store.etcd_api.errors import BUSY, NO_LEADER, NO_SPACE
 
 Json = dict[str, Any]
 PORT = 2379

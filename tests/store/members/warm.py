@@ -2,8 +2,8 @@
 
 import orchestrator.cli.main
 import orchestrator.cli.store.serve
-import orchestrator.composition.membership
-import orchestrator.composition.pki
-import orchestrator.store.gateway.door
-import orchestrator.store.sqlite_log
+import orchestrator.cluster.keys
+import orchestrator.cluster.membership
+import orchestrator.store.etcd_api.server
+import orchestrator.store.log.sqlite_log
 import orchestrator.store.store  # noqa: F401

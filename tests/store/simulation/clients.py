@@ -11,10 +11,10 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from orchestrator.store.commands import Command, CompactCommand, GrantLeaseCommand, TxnCommand, WriteCommand
-from orchestrator.store.machine import ApplyResult, CommandDenied
-from orchestrator.store.member import ProposalFailure
+from orchestrator.store.mvcc.machine import ApplyResult, CommandDenied
+from orchestrator.store.mvcc.reading import read_keys
 from orchestrator.store.protocol import BatchReply, Change, ChangeOutcome, ChangeResult, Get, LeaseReply, TxnReply
-from orchestrator.store.reading import read_keys
+from orchestrator.store.replication.member import ProposalFailure
 from tests.store.simulation.node import SimulatedMember
 from tests.store.simulation.world import World
 

@@ -10,12 +10,12 @@ import random
 from collections.abc import AsyncIterator, Generator, Iterable
 from typing import NamedTuple
 
-from orchestrator.raft.entry import HardState, LogEntry, LogPosition
-from orchestrator.store.batch import BatchDamaged, decode_batch, encode_batch
 from orchestrator.store.errors import LogCorrupt, UnknownFormat
-from orchestrator.store.log import LogStatistics, RecoveredLog
-from orchestrator.store.schema import FORMAT
-from orchestrator.store.upgrade import convert_legacy_batch, decode_legacy_batch
+from orchestrator.store.log.batch import BatchDamaged, decode_batch, encode_batch
+from orchestrator.store.log.interface import LogStatistics, RecoveredLog
+from orchestrator.store.log.schema import FORMAT
+from orchestrator.store.log.upgrade import convert_legacy_batch, decode_legacy_batch
+from orchestrator.store.raft.entry import HardState, LogEntry, LogPosition
 from tests.store.older import encode_batch_2
 from tests.store.simulation.tally import Tally
 
@@ -41,7 +41,7 @@ class _Row(NamedTuple):
 
 
 class SimulatedLog:
-    """Implements ``orchestrator.store.log.Log``."""
+    """Implements ``orchestrator.store.log.interface.Log``."""
 
     def __init__(self, draw: random.Random, tally: Tally, software: int) -> None:
         """``software``: the log format of the version that will open the log."""

@@ -6,11 +6,11 @@ from collections.abc import Callable, Generator
 from functools import partial
 from typing import Protocol
 
-from orchestrator.raft.config import Membership, UnsafeMembershipChange
-from orchestrator.raft.core import NotLeader
 from orchestrator.store.commands import WriteCommand
 from orchestrator.store.errors import UnknownFormat
 from orchestrator.store.protocol import Change
+from orchestrator.store.raft.config import Membership, UnsafeMembershipChange
+from orchestrator.store.raft.core import NotLeader
 from tests.store.simulation.clients import Client, Passing
 from tests.store.simulation.clients import Place as Users
 from tests.store.simulation.node import SimulatedMember

@@ -7,12 +7,12 @@ from functools import partial
 from typing import Any
 
 from actors import Ref, Tell
-from orchestrator.raft.ready import Ready
-from orchestrator.raft.settings import RaftSettings
-from orchestrator.store.member import StoreMember
-from orchestrator.store.replica import AppliedEntries, Replica
-from orchestrator.store.watch import WatchRegistry
-from orchestrator.store.wire import MemberMessage
+from orchestrator.store.mvcc.watch import WatchRegistry
+from orchestrator.store.raft.ready import Ready
+from orchestrator.store.raft.settings import RaftSettings
+from orchestrator.store.replication.member import StoreMember
+from orchestrator.store.replication.replica import AppliedEntries, Replica
+from orchestrator.store.replication.wire import MemberMessage
 from tests.store.simulation.disk import SimulatedLog, Wait
 from tests.store.simulation.software import Software
 from tests.store.simulation.world import EPOCH_MILLISECONDS, World

@@ -12,9 +12,9 @@ from typing import NamedTuple
 
 import msgspec
 
-from orchestrator.raft.messages import PROTOCOL
-from orchestrator.store.schema import FORMAT
-from orchestrator.store.wire import ForwardProposal, MemberMessage, decode_wire, encode_wire
+from orchestrator.store.log.schema import FORMAT
+from orchestrator.store.raft.messages import PROTOCOL
+from orchestrator.store.replication.wire import ForwardProposal, MemberMessage, decode_wire, encode_wire
 
 
 class Software(NamedTuple):

@@ -8,15 +8,15 @@ from contextlib import contextmanager
 from typing import Any
 
 from actors import Ref, Tell
-from orchestrator.raft.config import Membership, decode_config
-from orchestrator.raft.messages import TimeoutNow
 from orchestrator.store import requests
 from orchestrator.store.commands import RevokeLeaseCommand, WriteCommand, decode_command
-from orchestrator.store.machine import ApplyResult
-from orchestrator.store.member import TOO_LATE, ProposalFailure
+from orchestrator.store.mvcc.machine import ApplyResult
 from orchestrator.store.protocol import Change, CompactReply, LeaseReply
-from orchestrator.store.replica import AppliedEntries
-from orchestrator.store.wire import ForwardReply, MemberMessage
+from orchestrator.store.raft.config import Membership, decode_config
+from orchestrator.store.raft.messages import TimeoutNow
+from orchestrator.store.replication.member import TOO_LATE, ProposalFailure
+from orchestrator.store.replication.replica import AppliedEntries
+from orchestrator.store.replication.wire import ForwardReply, MemberMessage
 from tests.store.checks import Violation, clients, leases, registers, watching
 from tests.store.checks.model import agree, replay
 from tests.store.checks.safety import Safety, match

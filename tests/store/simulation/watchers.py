@@ -7,8 +7,8 @@ from typing import Any, cast
 import msgspec
 
 from actors import Ref, Tell
+from orchestrator.store.mvcc.reading import RevisionUnavailable, check_revision
 from orchestrator.store.protocol import Changes, Event, Refusal, Watch, WatchEnded
-from orchestrator.store.reading import RevisionUnavailable, check_revision
 from tests.store.simulation.node import SimulatedMember
 from tests.store.simulation.world import World
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.store.wire import MemberMessage
+from orchestrator.store.replication.wire import MemberMessage
 from tests.store.simulation.software import CURRENT, NEWER, Software, heard, spoken, unknown_word
 from tests.store.simulation.tally import Tally
 

@@ -17,7 +17,7 @@ from urllib.error import URLError
 
 import pytest
 
-from orchestrator.apiserver import certs
+from orchestrator.pki import certificates
 from tests.polling import block_until
 
 pytestmark = pytest.mark.slow
@@ -63,10 +63,10 @@ class Environment:
     def __init__(self, assets: Path, folder: Path) -> None:
         self.assets, self.folder = assets, folder
         self.etcd_url, self.port = f"http://127.0.0.1:{free_port()}", free_port()
-        ca = certs.make_ca(NOW)
+        ca = certificates.make_ca(NOW)
         serving, admin = (
-            certs.make_serving_cert(ca, NOW, ["127.0.0.1"]),
-            certs.make_client_cert(ca, NOW, "me", ["system:masters"]),
+            certificates.make_serving_cert(ca, NOW, ["127.0.0.1"]),
+            certificates.make_client_cert(ca, NOW, "me", ["system:masters"]),
         )
         for name, pair in (("ca", ca), ("apiserver", serving), ("admin", admin)):
             pair.save(folder, name)

@@ -9,10 +9,10 @@ from orchestrator.api.cel.library.addresses import ADDRESSES
 from orchestrator.api.cel.library.arithmetic import OPERATORS
 from orchestrator.api.cel.library.authorizer import AUTHORIZATION
 from orchestrator.api.cel.library.conversions import CONVERSIONS
-from orchestrator.api.cel.library.declaring import Overload, declare_function
 from orchestrator.api.cel.library.formats import FORMAT_FUNCTIONS
 from orchestrator.api.cel.library.lists import LISTS
 from orchestrator.api.cel.library.optionals import OPTIONALS
+from orchestrator.api.cel.library.overloads import Overload, declare_function
 from orchestrator.api.cel.library.patterns import PATTERNS
 from orchestrator.api.cel.library.quantities import QUANTITIES
 from orchestrator.api.cel.library.strings import STRINGS

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ipaddress import IPv4Address, IPv4Interface, IPv6Address, IPv6Interface, ip_address, ip_interface
 
 from orchestrator.api.cel.errors import EvaluationError
-from orchestrator.api.cel.library.declaring import declare_function, declare_method
+from orchestrator.api.cel.library.overloads import declare_function, declare_method
 from orchestrator.apimachinery.quoting import quote
 
 Address = IPv4Address | IPv6Address

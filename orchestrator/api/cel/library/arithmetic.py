@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from orchestrator.api.cel.errors import EvaluationError
-from orchestrator.api.cel.library.declaring import Overload, declare_function
+from orchestrator.api.cel.library.overloads import Overload, declare_function
 from orchestrator.api.cel.library.times import require_duration_range, require_timestamp_range
 from orchestrator.api.cel.values import AssociativeList, Uint, count_steps
 

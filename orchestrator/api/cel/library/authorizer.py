@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 
 from orchestrator.api.cel.errors import EvaluationError
-from orchestrator.api.cel.library.declaring import Overload, declare_method
+from orchestrator.api.cel.library.overloads import Overload, declare_method
 from orchestrator.api.cel.types import AUTHORIZER, DECISION, GROUP_CHECK, PATH_CHECK, RESOURCE_CHECK
 from orchestrator.api.cel.values import TYPES
 from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain

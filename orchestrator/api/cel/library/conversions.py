@@ -8,7 +8,7 @@ from typing import Any
 
 from orchestrator.api.cel.errors import EvaluationError
 from orchestrator.api.cel.library.arithmetic import require_int64, require_uint64
-from orchestrator.api.cel.library.declaring import Overload, declare_function
+from orchestrator.api.cel.library.overloads import Overload, declare_function
 from orchestrator.api.cel.library.times import (
     format_duration,
     format_timestamp,

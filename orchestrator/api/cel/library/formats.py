@@ -11,7 +11,7 @@ from functools import partial
 
 import msgspec
 
-from orchestrator.api.cel.library.declaring import declare_function, declare_method
+from orchestrator.api.cel.library.overloads import declare_function, declare_method
 from orchestrator.api.cel.library.times import parse_timestamp
 from orchestrator.api.cel.library.urls import split_request_uri
 from orchestrator.api.cel.types import FORMAT

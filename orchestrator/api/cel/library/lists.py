@@ -8,7 +8,7 @@ from typing import Any
 
 from orchestrator.api.cel.errors import EvaluationError
 from orchestrator.api.cel.library.arithmetic import OPERATORS
-from orchestrator.api.cel.library.declaring import Overload, declare_function, declare_method
+from orchestrator.api.cel.library.overloads import Overload, declare_function, declare_method
 from orchestrator.api.cel.values import (
     NOTHING,
     Duration,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from orchestrator.api.cel.errors import EvaluationError
-from orchestrator.api.cel.library.declaring import declare_function, declare_method
+from orchestrator.api.cel.library.overloads import declare_function, declare_method
 from orchestrator.api.cel.values import NANO, NOTHING, Duration, Optional, Timestamp
 
 _YEAR_ONE = -62135596800 * NANO

@@ -11,7 +11,7 @@ from functools import lru_cache
 from typing import Any
 
 from orchestrator.api.cel.errors import EvaluationError
-from orchestrator.api.cel.library.declaring import declare_function, declare_method
+from orchestrator.api.cel.library.overloads import declare_function, declare_method
 
 MAX_COMPILED = 1024
 _REASONS = {

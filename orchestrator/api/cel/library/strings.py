@@ -5,8 +5,8 @@ from __future__ import annotations
 import string
 
 from orchestrator.api.cel.errors import EvaluationError
-from orchestrator.api.cel.library.declaring import declare_function, declare_method
 from orchestrator.api.cel.library.formatting import format_string, quote_string
+from orchestrator.api.cel.library.overloads import declare_function, declare_method
 from orchestrator.api.cel.values import count_string_steps
 
 _LOWER = str.maketrans(string.ascii_uppercase, string.ascii_lowercase)

@@ -10,7 +10,7 @@ from functools import lru_cache, partial
 from zoneinfo import ZoneInfo
 
 from orchestrator.api.cel.errors import EvaluationError
-from orchestrator.api.cel.library.declaring import Overload, declare_method
+from orchestrator.api.cel.library.overloads import Overload, declare_method
 from orchestrator.api.cel.values import NANO, Duration, Timestamp
 from orchestrator.apimachinery.durations import parse_nanoseconds
 

@@ -7,7 +7,7 @@ from urllib.parse import SplitResult, parse_qs, quote, urlsplit
 import msgspec
 
 from orchestrator.api.cel.errors import EvaluationError
-from orchestrator.api.cel.library.declaring import declare_function, declare_method
+from orchestrator.api.cel.library.overloads import declare_function, declare_method
 from orchestrator.api.cel.types import URL
 from orchestrator.api.cel.values import TYPES
 

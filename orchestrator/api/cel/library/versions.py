@@ -8,7 +8,7 @@ from functools import total_ordering
 import msgspec
 
 from orchestrator.api.cel.errors import EvaluationError
-from orchestrator.api.cel.library.declaring import declare_function, declare_method
+from orchestrator.api.cel.library.overloads import declare_function, declare_method
 from orchestrator.api.cel.types import SEMVER
 from orchestrator.api.cel.values import TYPES
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from orchestrator.api.admission_terms import AccessDecider
+from orchestrator.api.admission.expressions import AccessDecider
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.authorizer import Authorizer
-from orchestrator.apiserver.rbac import RequestAttributes
+from orchestrator.apiserver.authorization.authorizer import Authorizer
+from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.writes.write import Write
 from orchestrator.client.protocol import Identity
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.admission.matching.views import kind_of
-from orchestrator.apiserver.special.eviction import EVICTED
+from orchestrator.apiserver.registry.eviction import EVICTED
 from orchestrator.apiserver.writes.write import Operation, Write
 from orchestrator.client.protocol import Options
 

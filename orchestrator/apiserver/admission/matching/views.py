@@ -7,15 +7,16 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.api.check import check_and_prune
+from orchestrator.api.codec.type_check import check_and_prune
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
-from orchestrator.apimachinery import errors, json_patch
+from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.patch import json_patch
 from orchestrator.apiserver.objects import rules_of
-from orchestrator.apiserver.special.scale import scale_of
+from orchestrator.apiserver.registry.scale import scale_of
 from orchestrator.apiserver.versions import get_conversion
 
 Kind = tuple[str, str, str]

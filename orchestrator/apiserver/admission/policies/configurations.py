@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from orchestrator.api.admission_terms import PolicyScope
+from orchestrator.api.admission.expressions import PolicyScope
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object

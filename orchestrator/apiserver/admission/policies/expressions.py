@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from orchestrator.api.admission_cel import create_activation
-from orchestrator.api.admission_terms import BOOL, BUDGET, AccessDecider
+from orchestrator.api.admission.expressions import BOOL, BUDGET, AccessDecider
+from orchestrator.api.admission.validation import create_activation
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.admission.matching.access import make_access_checker
@@ -14,7 +14,7 @@ from orchestrator.apiserver.admission.matching.conditions import evaluate_match_
 from orchestrator.apiserver.admission.matching.request import build_admission_request, is_namespace, old_object_of
 from orchestrator.apiserver.admission.matching.views import view_as_resource
 from orchestrator.apiserver.admission.policies.selection import PolicyInvocation
-from orchestrator.apiserver.authorizer import Authorizer
+from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.conversion.views import get_prepared_view
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.mirror import ObjectMirror

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from orchestrator.api.check import check_and_prune
+from orchestrator.api.codec.type_check import check_and_prune
 from orchestrator.api.schema import Type
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.layouts import get_layout
-from orchestrator.apimachinery.leaf import LayoutError
+from orchestrator.apimachinery.managed_fields.layouts import get_layout
+from orchestrator.apimachinery.managed_fields.leaf import LayoutError
 
 
 class MutationError(Exception):

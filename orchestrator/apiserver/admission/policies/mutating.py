@@ -6,11 +6,11 @@ second time, if the object was changed after they had seen it.
 
 from __future__ import annotations
 
-from orchestrator.api.admission_terms import CONFIGURATION, PATCH, OutOfBudget
+from orchestrator.api.admission.expressions import CONFIGURATION, PATCH, OutOfBudget
 from orchestrator.api.custom.catalog import ResourceCatalog
-from orchestrator.apimachinery import json_patch
 from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.patch import json_patch
 from orchestrator.apiserver.admission.matching.reinvocation import ReinvocationState
 from orchestrator.apiserver.admission.matching.views import (
     convert_to_version,
@@ -19,9 +19,9 @@ from orchestrator.apiserver.admission.matching.views import (
     view_as_resource,
 )
 from orchestrator.apiserver.admission.policies.configurations import MUTATING
+from orchestrator.apiserver.admission.policies.denials import Denial, mutation_failed_error
 from orchestrator.apiserver.admission.policies.expressions import EvaluationFactory, EvaluationFailed
 from orchestrator.apiserver.admission.policies.merging import MutationError, merge_apply_configuration
-from orchestrator.apiserver.admission.policies.refusals import Denial, mutation_failed_error
 from orchestrator.apiserver.admission.policies.selection import PolicyInvocation, PolicySelector
 from orchestrator.apiserver.writes.write import Write
 

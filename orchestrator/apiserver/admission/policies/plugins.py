@@ -13,7 +13,7 @@ from orchestrator.apiserver.admission.policies.mutating import MutatingPolicyPlu
 from orchestrator.apiserver.admission.policies.parameters import ParameterResolver
 from orchestrator.apiserver.admission.policies.selection import PolicySelector
 from orchestrator.apiserver.admission.policies.validating import ValidatingPolicyPlugin
-from orchestrator.apiserver.authorizer import Authorizer
+from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.mirror import ObjectMirror
 
 

@@ -7,11 +7,11 @@ from collections.abc import Iterator
 import msgspec
 import orjson
 
-from orchestrator.api.admission_terms import TEXT, TEXT_OR_NULL, OutOfBudget
+from orchestrator.api.admission.expressions import TEXT, TEXT_OR_NULL, OutOfBudget
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.admission.policies.configurations import VALIDATING
+from orchestrator.apiserver.admission.policies.denials import Denial, validation_denied_error
 from orchestrator.apiserver.admission.policies.expressions import EvaluationFactory, EvaluationFailed, PolicyEvaluation
-from orchestrator.apiserver.admission.policies.refusals import Denial, validation_denied_error
 from orchestrator.apiserver.admission.policies.selection import PolicyInvocation, PolicySelector
 from orchestrator.apiserver.writes.write import Write
 

@@ -8,7 +8,7 @@ from typing import Any
 from orchestrator.apiserver.admission.matching.request import build_admission_request
 from orchestrator.apiserver.admission.webhooks.client import WebhookClient
 from orchestrator.apiserver.admission.webhooks.configurations import WebhookInvocation
-from orchestrator.apiserver.admission.webhooks.refusals import (
+from orchestrator.apiserver.admission.webhooks.denials import (
     CallFailed,
     call_failed_error,
     dry_run_unsupported_error,

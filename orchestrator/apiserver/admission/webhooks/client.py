@@ -16,9 +16,9 @@ from actors import Clock
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.admission.webhooks.configurations import WebhookAddress
+from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.admission.webhooks.endpoints import EndpointResolver
-from orchestrator.apiserver.admission.webhooks.refusals import CallFailed
-from orchestrator.apiserver.self_issued import trust_self_issued
+from orchestrator.pki.self_issued import trust_self_issued
 
 if TYPE_CHECKING:
     import aiohttp

@@ -10,7 +10,7 @@ import msgspec
 from actors import Clock
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
-from orchestrator.apiserver.admission.webhooks.refusals import CallFailed
+from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.keys import list_prefix, object_key
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.storage import StoreClient, encoded_of

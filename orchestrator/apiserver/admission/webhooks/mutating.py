@@ -17,7 +17,7 @@ from orchestrator.apiserver.admission.matching.request import old_object_of
 from orchestrator.apiserver.admission.matching.views import apply_admission_patch
 from orchestrator.apiserver.admission.webhooks.calling import WebhookCaller
 from orchestrator.apiserver.admission.webhooks.configurations import MUTATING, Webhook, WebhookInvocation
-from orchestrator.apiserver.admission.webhooks.refusals import unexpected_patch_error
+from orchestrator.apiserver.admission.webhooks.denials import unexpected_patch_error
 from orchestrator.apiserver.admission.webhooks.selection import WebhookSelector
 from orchestrator.apiserver.writes.write import Write
 

@@ -14,7 +14,7 @@ from orchestrator.apiserver.admission.webhooks.configurations import MUTATING, V
 from orchestrator.apiserver.admission.webhooks.mutating import MutatingWebhookPlugin
 from orchestrator.apiserver.admission.webhooks.selection import WebhookSelector
 from orchestrator.apiserver.admission.webhooks.validating import ValidatingWebhookPlugin
-from orchestrator.apiserver.authorizer import Authorizer
+from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.conversion.converter import WebhookConverter
 from orchestrator.apiserver.mirror import ObjectMirror
 

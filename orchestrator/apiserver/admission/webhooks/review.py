@@ -11,7 +11,7 @@ import orjson
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
-from orchestrator.apiserver.admission.webhooks.refusals import CallFailed
+from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 
 INVALID = "received invalid webhook response: "
 

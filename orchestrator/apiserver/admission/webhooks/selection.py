@@ -19,7 +19,7 @@ from orchestrator.apiserver.admission.matching.request import (
 from orchestrator.apiserver.admission.matching.selectors import matches_selectors
 from orchestrator.apiserver.admission.matching.views import convert_to_version, view_as_resource
 from orchestrator.apiserver.admission.webhooks.configurations import WebhookInvocation, WebhookRegistry
-from orchestrator.apiserver.authorizer import Authorizer
+from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.conversion.converter import WebhookConverter
 from orchestrator.apiserver.conversion.views import get_prepared_view, needs_webhook_conversion, prepare_views
 from orchestrator.apiserver.mirror import ObjectMirror

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orchestrator.client.node_images import NodeImage
+from orchestrator.client.nodes.images import NodeImage
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri.client import CallFailure, CriClient
 from orchestrator.kubelet.runtime.docker.mirrors import HUB, Mirrors, full_name, mirror_names

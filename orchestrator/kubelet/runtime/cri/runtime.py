@@ -15,19 +15,19 @@ from pathlib import Path
 from typing import Any
 
 from actors.log import Log
-from orchestrator.client.node_images import NodeImage
-from orchestrator.client.node_usage import MachineUsage
-from orchestrator.kubelet.runtime import pod_group
+from orchestrator.client.nodes.images import NodeImage
+from orchestrator.client.nodes.usage import MachineUsage
+from orchestrator.kubelet.runtime import pod_cgroup
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri import (
     containerd,
+    exec_processes,
     files,
+    image_store,
     images,
     network,
-    programs,
-    reading,
+    parsing,
     specification,
-    store,
     unpacking,
 )
 from orchestrator.kubelet.runtime.cri.client import HEALTH_CHECK_SECONDS, CallFailure, CriClient
@@ -48,8 +48,8 @@ from orchestrator.kubelet.runtime.docker.resources import cpu_and_memory_setting
 from orchestrator.kubelet.runtime.errors import ExecTimeout, NoSuchContainer, RuntimeFailure
 from orchestrator.kubelet.runtime.exec import MAX_EXEC_OUTPUT
 from orchestrator.kubelet.runtime.image_user import check_non_root
-from orchestrator.kubelet.runtime.process.figures import machine_usage, read_machine_info
 from orchestrator.kubelet.runtime.process.logs import read_log
+from orchestrator.kubelet.runtime.process.proc_stats import machine_usage, read_machine_info
 from orchestrator.kubelet.runtime.runtime import (
     ContainerConfig,
     ContainerMetrics,
@@ -126,7 +126,7 @@ class CriRuntime:
         self._version = f"{version.runtime_name}://{version.runtime_version}"
         status = await self._fetch_runtime_status()
         await self._prepare_network_and_image(status)
-        self._limits_pods = containerd.manages_cgroups(status.info) and await asyncio.to_thread(pod_group.is_available)
+        self._limits_pods = containerd.manages_cgroups(status.info) and await asyncio.to_thread(pod_cgroup.is_available)
         policy = status.features.supplemental_groups_policy
         self.support = support_for_features(groups_policy=policy, pod_limits=self._limits_pods)
         for listed in await self._view.list_containers():
@@ -220,8 +220,8 @@ class CriRuntime:
         folder = self._root / config.pod_uid
         size, group = config.sharing.size if self._limits_pods else None, ""
         if size is not None:
-            group = pod_group.cgroup_path(config.pod_uid)
-            await asyncio.to_thread(pod_group.create_cgroup, config.pod_uid, size)
+            group = pod_cgroup.cgroup_path(config.pod_uid)
+            await asyncio.to_thread(pod_cgroup.create_cgroup, config.pod_uid, size)
         sandbox = specification.sandbox_config(self._owner, config, str(folder), group)
         await asyncio.to_thread(files.store_sandbox, folder, sandbox)
         request = api.RunSandbox(config=sandbox, runtime_handler=config.sharing.handler)
@@ -266,7 +266,7 @@ class CriRuntime:
                 "RemoveContainer", api.ContainerId(container_id=container.id), reason="RemoveFailed"
             )
         await asyncio.to_thread(shutil.rmtree, self._root / pod_uid, True)
-        await asyncio.to_thread(pod_group.remove_cgroup, pod_uid)
+        await asyncio.to_thread(pod_cgroup.remove_cgroup, pod_uid)
 
     async def _call_ignoring_missing(self, method: str, request: Any, *, reason: str) -> None:
         """Call a method without a reply. It is no error if its object is gone."""
@@ -286,10 +286,10 @@ class CriRuntime:
         return await images.list_images(self._client)
 
     async def load_images(self, archive: AsyncIterator[bytes]) -> list[str]:
-        return await store.load_images(self._client, archive, self._root)
+        return await image_store.load_images(self._client, archive, self._root)
 
     async def remove_image(self, name: str) -> None:
-        await store.remove_image(self._client, name)
+        await image_store.remove_image(self._client, name)
 
     async def unpack_image(self, image_id: str, folder: Path) -> None:
         await unpacking.unpack_image(self._client, image_id, folder)
@@ -352,8 +352,10 @@ class CriRuntime:
             reply = await self._view.fetch_status_reply(container_id, verbose=True)
             if reply.status.state != api.RUNNING:
                 return
-            stop_signal, pid = reply.status.annotations[STOP_SIGNAL], reading.read_pid(reply.info)
-            if not stop_signal or not await asyncio.to_thread(programs.send_signal, pid, container_id, stop_signal):
+            stop_signal, pid = reply.status.annotations[STOP_SIGNAL], parsing.read_pid(reply.info)
+            if not stop_signal or not await asyncio.to_thread(
+                exec_processes.send_signal, pid, container_id, stop_signal
+            ):
                 self._spawn_task(self._request_stop(container_id), f"cri stop {container_id[:12]}")
 
     def _spawn_task(self, work: Coroutine[Any, Any, None], name: str) -> None:
@@ -383,7 +385,7 @@ class CriRuntime:
 
     async def resize_pod(self, pod_uid: str, size: ContainerSize) -> None:
         if self._limits_pods:
-            await asyncio.to_thread(pod_group.resize_cgroup, pod_uid, size)
+            await asyncio.to_thread(pod_cgroup.resize_cgroup, pod_uid, size)
 
     async def remove_container(self, container_id: str) -> None:
         with contextlib.suppress(NoSuchContainer):
@@ -398,7 +400,7 @@ class CriRuntime:
         return self._root / str(labels[POD_UID])
 
     async def exec(self, container_id: str, command: list[str], timeout: float) -> ExecResult:
-        exec_start = programs.seconds_since_boot()
+        exec_start = exec_processes.seconds_since_boot()
         request = api.ExecSync(container_id=container_id, cmd=command)
         call = self._client.call("ExecSync", request, api.ExecSyncReply, reason="ExecFailed", seconds=None)
         task = asyncio.create_task(call, name=f"cri exec {container_id[:12]}")
@@ -416,11 +418,11 @@ class CriRuntime:
 
     async def _kill_exec_process(self, container_id: str, command: list[str], exec_start: float) -> None:
         with contextlib.suppress(NoSuchContainer):
-            init_pid = reading.read_pid((await self._view.fetch_status_reply(container_id, verbose=True)).info)
-            await asyncio.to_thread(programs.kill_exec_process, init_pid, container_id, command, exec_start)
+            init_pid = parsing.read_pid((await self._view.fetch_status_reply(container_id, verbose=True)).info)
+            await asyncio.to_thread(exec_processes.kill_exec_process, init_pid, container_id, command, exec_start)
 
     async def open_exec(self, container_id: str, command: list[str], *, tty: bool, stdin: bool) -> Session:
-        exec_start = programs.seconds_since_boot()
+        exec_start = exec_processes.seconds_since_boot()
         request = api.Exec(container_id=container_id, cmd=command, tty=tty, stdin=stdin, stdout=True, stderr=not tty)
         url = (await self._client.call("Exec", request, api.Url, reason="ExecFailed")).url
         session = await open_session(url, program_streams(tty=tty, stdin=stdin))
@@ -444,8 +446,8 @@ class CriRuntime:
         sandbox = await self._ready_sandbox_id(pod_uid)
         request = api.SandboxId(pod_sandbox_id=sandbox, verbose=True)
         reply = await self._client.call("PodSandboxStatus", request, api.SandboxStatusReply, reason="EngineFailed")
-        pid = reading.read_pid(reply.info)
-        return pid if await asyncio.to_thread(programs.is_in_container, pid, sandbox) else None
+        pid = parsing.read_pid(reply.info)
+        return pid if await asyncio.to_thread(exec_processes.is_in_container, pid, sandbox) else None
 
     async def open_localhost(self, pod_uid: str, port: int) -> Session:
         request = api.PortForward(pod_sandbox_id=await self._ready_sandbox_id(pod_uid), port=[port])
@@ -476,7 +478,7 @@ class CriRuntime:
         for stats in await self._list_container_stats(api.StatsFilter(label_selector={OWNER_LABEL: self._owner})):
             if stats.HasField("cpu") and stats.attributes.labels[CONTAINER_LABEL]:
                 started = self._view.started_at(stats.attributes.id)
-                by_pod.setdefault(stats.attributes.labels[POD_UID], []).append(reading.read_stats(stats, started))
+                by_pod.setdefault(stats.attributes.labels[POD_UID], []).append(parsing.read_stats(stats, started))
         return [PodMetrics(uid, tuple(containers)) for uid, containers in by_pod.items()]
 
     async def _list_container_stats(self, stats_filter: api.StatsFilter) -> list[api.Stats]:

@@ -10,14 +10,7 @@ from urllib.parse import urlsplit
 
 import orjson
 
-from orchestrator.forwarding.spdy import (
-    DataReceived,
-    GoAwayReceived,
-    PingReceived,
-    SpdyConnection,
-    SpdyError,
-    StreamReset,
-)
+from orchestrator.http.spdy import DataReceived, GoAwayReceived, PingReceived, SpdyConnection, SpdyError, StreamReset
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 PROTOCOL = "v4.channel.k8s.io"

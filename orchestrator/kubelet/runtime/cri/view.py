@@ -7,7 +7,7 @@ import contextlib
 from pathlib import Path
 
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
-from orchestrator.kubelet.runtime.cri import files, reading
+from orchestrator.kubelet.runtime.cri import files, parsing
 from orchestrator.kubelet.runtime.cri.client import CallFailure, CriClient
 from orchestrator.kubelet.runtime.cri.specification import (
     CONTAINER_LABEL,
@@ -96,15 +96,15 @@ class RuntimeView:
         if listed.id not in self._addresses:
             request = api.SandboxId(pod_sandbox_id=listed.id)
             reply = await self._client.call("PodSandboxStatus", request, api.SandboxStatusReply, reason=ENGINE_FAILED)
-            self._addresses[listed.id] = reading.sandbox_addresses(reply.status.network)
-        return reading.read_sandbox(listed, *self._addresses[listed.id])
+            self._addresses[listed.id] = parsing.sandbox_addresses(reply.status.network)
+        return parsing.read_sandbox(listed, *self._addresses[listed.id])
 
     async def _read_container_cached(self, listed: api.Container) -> RuntimeContainer | None:
         """The state of a listed container, from the cache if unchanged; None if it was removed since the listing."""
         cached = self._containers.get(listed.id)
         if (
             cached is not None
-            and cached.state is reading.STATES.get(listed.state, RunState.EXITED) is not RunState.CREATED
+            and cached.state is parsing.STATES.get(listed.state, RunState.EXITED) is not RunState.CREATED
         ):
             return cached
         try:
@@ -129,7 +129,7 @@ class RuntimeView:
         """Ask for the current state of a container. Raises ``NoSuchContainer``."""
         status = await self.fetch_status(container_id)
         message = await self._read_termination_message(status) if status.state == api.EXITED else ""
-        container = self._containers[container_id] = reading.read_container(status, message)
+        container = self._containers[container_id] = parsing.read_container(status, message)
         return container
 
     async def refresh(self, identifier: str) -> None:

@@ -9,8 +9,8 @@ from contextlib import AbstractAsyncContextManager
 from typing import TYPE_CHECKING
 
 from orchestrator.kubelet.runtime.docker.address import EngineAddress, find_address
-from orchestrator.kubelet.runtime.docker.pace import ConcurrencyLimiter
-from orchestrator.kubelet.runtime.docker.turns import GroupLock
+from orchestrator.kubelet.runtime.docker.group_lock import GroupLock
+from orchestrator.kubelet.runtime.docker.limiter import ConcurrencyLimiter
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 if TYPE_CHECKING:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from orchestrator.client.node_images import NodeImage
+from orchestrator.client.nodes.images import NodeImage
 from orchestrator.kubelet.runtime.docker.engine import translate_engine_errors
 from orchestrator.kubelet.runtime.docker.mirrors import Mirrors, full_name, mirror_names
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE, build_pause_archive

@@ -1,7 +1,7 @@
 """The network container: it has the addresses of Services, for a daemon that may not change the machine's network.
 
 The cluster's Docker network contains the range of Services. So pods and this machine ask for these addresses on the
-bridge, and the container answers. It runs ``routing/socket_server.py`` with the daemon's own Python.
+bridge, and the container answers. It runs ``network/routes/socket_server.py`` with the daemon's own Python.
 """
 
 from __future__ import annotations
@@ -131,7 +131,7 @@ def network_container_spec(
     python, prefix = os.path.realpath(sys.executable), os.path.realpath(sys.base_prefix)
     borrowed = [directory for directory in SYSTEM_DIRECTORIES if os.path.exists(directory)]
     borrowed += [directory for directory in (prefix, python) if not any(map(Path(directory).is_relative_to, borrowed))]
-    source = files("orchestrator.routing").joinpath("socket_server.py").read_text()
+    source = files("orchestrator.network.routes").joinpath("socket_server.py").read_text()
     # Pods cache the MAC address, so every replacement container gets the same one.
     hardware = {"MacAddress": f"02:70:{services[1].packed.hex(':')}"}
     host = {

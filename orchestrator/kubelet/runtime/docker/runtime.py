@@ -17,28 +17,28 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from actors.log import Log
-from orchestrator.client.node_images import NodeImage
-from orchestrator.client.node_usage import MachineUsage
-from orchestrator.kubelet.runtime import pod_group
-from orchestrator.kubelet.runtime.docker import images, reading, specification
+from orchestrator.client.nodes.images import NodeImage
+from orchestrator.client.nodes.usage import MachineUsage
+from orchestrator.kubelet.runtime import pod_cgroup
+from orchestrator.kubelet.runtime.docker import images, parsing, specification
 from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect, translate_engine_errors
 from orchestrator.kubelet.runtime.docker.image_users import ImageUserCache
-from orchestrator.kubelet.runtime.docker.inspections import InspectCache
+from orchestrator.kubelet.runtime.docker.inspect_cache import InspectCache
 from orchestrator.kubelet.runtime.docker.localhost import open_localhost
-from orchestrator.kubelet.runtime.docker.logs import ResponseCloser, read_log
-from orchestrator.kubelet.runtime.docker.message import create_message_file, read_termination_message
+from orchestrator.kubelet.runtime.docker.logs.reader import ResponseCloser, read_log
 from orchestrator.kubelet.runtime.docker.mirrors import Mirrors
 from orchestrator.kubelet.runtime.docker.privileges import CapabilityLimits
-from orchestrator.kubelet.runtime.docker.resolvers import add_resolv_conf_mount, write_resolv_conf
+from orchestrator.kubelet.runtime.docker.resolv_conf import add_resolv_conf_mount, write_resolv_conf
 from orchestrator.kubelet.runtime.docker.resources import cpu_and_memory_settings
 from orchestrator.kubelet.runtime.docker.session import open_attach, open_exec
 from orchestrator.kubelet.runtime.docker.specification import OWNER_LABEL, POD_NAME, POD_NAMESPACE, POD_UID
 from orchestrator.kubelet.runtime.docker.support import SUPPORT, SUPPORT_WITH_POD_LIMITS
+from orchestrator.kubelet.runtime.docker.termination_message import create_message_file, read_termination_message
 from orchestrator.kubelet.runtime.docker.tool import apply_fs_group, is_local_container_process, remove_tree
 from orchestrator.kubelet.runtime.docker.unpacking import unpack_image
 from orchestrator.kubelet.runtime.errors import NoSuchContainer, RuntimeFailure
 from orchestrator.kubelet.runtime.exec import collect_exec_result
-from orchestrator.kubelet.runtime.process.figures import machine_usage
+from orchestrator.kubelet.runtime.process.proc_stats import machine_usage
 from orchestrator.kubelet.runtime.runtime import (
     FALLBACK_BYTES,
     FALLBACK_LINES,
@@ -226,12 +226,12 @@ class DockerRuntime:
             info = await self._docker.system.info()
         self._is_podman = "BuildahVersion" in info
         has_local_cgroups = self._engine.address.socket is not None and info.get("CgroupDriver") == "cgroupfs"
-        self._limits_pods = has_local_cgroups and await asyncio.to_thread(pod_group.is_available)
+        self._limits_pods = has_local_cgroups and await asyncio.to_thread(pod_cgroup.is_available)
         self.support = SUPPORT_WITH_POD_LIMITS if self._limits_pods else SUPPORT
-        return reading.read_machine(info, (await asyncio.to_thread(shutil.disk_usage, "/")).total)
+        return parsing.read_machine(info, (await asyncio.to_thread(shutil.disk_usage, "/")).total)
 
     async def pods(self) -> list[RuntimePod]:
-        grouped: dict[str, list[reading.InspectResult]] = {}
+        grouped: dict[str, list[parsing.InspectResult]] = {}
         for inspected in await self._inspect_containers():
             grouped.setdefault(inspected["Config"]["Labels"][POD_UID], []).append(inspected)
         return [await self._build_runtime_pod(inspected) for inspected in grouped.values()]
@@ -240,7 +240,7 @@ class DockerRuntime:
         inspected = await self._inspect_containers(f"{POD_UID}={uid}")
         return await self._build_runtime_pod(inspected) if inspected else None
 
-    async def _inspect_containers(self, label: str = "") -> list[reading.InspectResult]:
+    async def _inspect_containers(self, label: str = "") -> list[parsing.InspectResult]:
         """The engine's details of our containers, oldest first."""
         label_filters = [f"{OWNER_LABEL}={self._owner}", *([label] if label else [])]
         with translate_engine_errors("EngineFailed"):
@@ -254,24 +254,24 @@ class DockerRuntime:
             key=lambda inspected: str(inspected["Created"]),
         )
 
-    async def _inspect_if_present(self, container_id: str) -> reading.InspectResult | None:
+    async def _inspect_if_present(self, container_id: str) -> parsing.InspectResult | None:
         async with self._inspect_slots:
             with contextlib.suppress(NoSuchContainer):
                 return await self._inspect_container(container_id)
         return None
 
-    async def _build_runtime_pod(self, inspect_results: list[reading.InspectResult]) -> RuntimePod:
+    async def _build_runtime_pod(self, inspect_results: list[parsing.InspectResult]) -> RuntimePod:
         labels = inspect_results[0]["Config"]["Labels"]
         sandbox: Sandbox | None = None
         containers: list[RuntimeContainer] = []
         for inspected in inspect_results:
-            if reading.is_sandbox(inspected["Config"]["Labels"]):
-                sandbox = reading.read_sandbox(inspected)
+            if parsing.is_sandbox(inspected["Config"]["Labels"]):
+                sandbox = parsing.read_sandbox(inspected)
             else:
-                containers.append(reading.read_container(inspected, await self._termination_message(inspected)))
+                containers.append(parsing.read_container(inspected, await self._termination_message(inspected)))
         return RuntimePod(labels[POD_UID], labels[POD_NAMESPACE], labels[POD_NAME], sandbox, tuple(containers))
 
-    async def _termination_message(self, inspected: reading.InspectResult) -> str:
+    async def _termination_message(self, inspected: parsing.InspectResult) -> str:
         """The termination message of an ended container. It is read once and cached."""
         state = inspected["State"]
         if state["Status"] not in ("exited", "dead"):
@@ -292,7 +292,7 @@ class DockerRuntime:
             await asyncio.to_thread(write_resolv_conf, self._root / config.pod_uid, config)
         size = config.sharing.size if self._limits_pods else None
         if size is not None:
-            await asyncio.to_thread(pod_group.create_cgroup, config.pod_uid, size)
+            await asyncio.to_thread(pod_cgroup.create_cgroup, config.pod_uid, size)
         spec = specification.sandbox_spec(self._owner, config, self._network, grouped=size is not None)
         with translate_engine_errors("SandboxFailed"):
             created = await images.create_from_pause(self._docker, spec, name)
@@ -304,25 +304,25 @@ class DockerRuntime:
                     await created.delete(force=True)
                 raise
             self._configs[config.pod_uid] = config
-            sandbox = reading.read_sandbox(await created.show())
-        if size is not None and not await asyncio.to_thread(pod_group.contains_container, config.pod_uid, sandbox.id):
+            sandbox = parsing.read_sandbox(await created.show())
+        if size is not None and not await asyncio.to_thread(pod_cgroup.contains_container, config.pod_uid, sandbox.id):
             # The daemon runs in a container of the engine, and sees other control groups.
             self._limits_pods, self.support = False, SUPPORT
         return sandbox
 
     async def stop_sandbox(self, pod_uid: str) -> None:
         for inspected in await self._inspect_containers(f"{POD_UID}={pod_uid}"):
-            if not reading.is_sandbox(inspected["Config"]["Labels"]):
+            if not parsing.is_sandbox(inspected["Config"]["Labels"]):
                 continue
             if not self._is_podman:
                 await self._remove_sandbox_or_container(inspected)
             elif inspected["State"]["Running"]:  # Podman removes no container whose namespaces others have joined.
                 await self.kill_container(inspected["Id"])
 
-    async def _remove_sandbox_or_container(self, inspected: reading.InspectResult) -> None:
-        if reading.is_sandbox(inspected["Config"]["Labels"]):
+    async def _remove_sandbox_or_container(self, inspected: parsing.InspectResult) -> None:
+        if parsing.is_sandbox(inspected["Config"]["Labels"]):
             await self._engine.remove_sandbox(
-                self._docker, inspected["Id"], reading.network_names(inspected["NetworkSettings"])
+                self._docker, inspected["Id"], parsing.network_names(inspected["NetworkSettings"])
             )
         else:
             await self._delete_container(inspected["Id"])
@@ -335,9 +335,9 @@ class DockerRuntime:
     async def open_localhost(self, pod_uid: str, port: int) -> Session:
         return await open_localhost(self._docker, (await self._inspect_sandbox(pod_uid))["Id"], port)
 
-    async def _inspect_sandbox(self, pod_uid: str) -> reading.InspectResult:
+    async def _inspect_sandbox(self, pod_uid: str) -> parsing.InspectResult:
         for inspected in reversed(await self._inspect_containers(f"{POD_UID}={pod_uid}")):
-            if reading.is_sandbox(inspected["Config"]["Labels"]):
+            if parsing.is_sandbox(inspected["Config"]["Labels"]):
                 return await self._inspect_container(
                     inspected["Id"]
                 )  # The process id must not be that of an ended process.
@@ -348,7 +348,7 @@ class DockerRuntime:
             await self._remove_sandbox_or_container(inspected)
         self._configs.pop(pod_uid, None)
         await asyncio.to_thread(shutil.rmtree, self._root / pod_uid, True)
-        await asyncio.to_thread(pod_group.remove_cgroup, pod_uid)
+        await asyncio.to_thread(pod_cgroup.remove_cgroup, pod_uid)
 
     async def remove_tree(self, folder: Path) -> None:
         """Delete a directory with the files that containers created in it. Raises ``RuntimeFailure``."""
@@ -386,7 +386,7 @@ class DockerRuntime:
         await self._check_apparmor(config.confinement.apparmor)
         grouped = self._limits_pods and config.sharing.size is not None
         joined = specification.JoinedNamespaces(
-            pod.sandbox.id, target, pod_group.cgroup_path(pod_uid) if grouped else ""
+            pod.sandbox.id, target, pod_cgroup.cgroup_path(pod_uid) if grouped else ""
         )
         spec = specification.container_spec(self._owner, names, config, joined, str(file), image_user=user)
         if self._is_podman:  # Docker shares the host name together with the network.
@@ -438,17 +438,17 @@ class DockerRuntime:
 
     async def resize_pod(self, pod_uid: str, size: ContainerSize) -> None:
         if self._limits_pods:
-            await asyncio.to_thread(pod_group.resize_cgroup, pod_uid, size)
+            await asyncio.to_thread(pod_cgroup.resize_cgroup, pod_uid, size)
 
     async def remove_container(self, container_id: str) -> None:
         await self._delete_container(container_id)
 
-    async def _inspect_container(self, container_id: str) -> reading.InspectResult:
+    async def _inspect_container(self, container_id: str) -> parsing.InspectResult:
         import aiodocker
 
         with translate_engine_errors("EngineFailed"):
             try:
-                inspected: reading.InspectResult = await self._docker.containers.container(container_id).show()
+                inspected: parsing.InspectResult = await self._docker.containers.container(container_id).show()
             except aiodocker.DockerError as error:
                 if error.status == 404:
                     raise NoSuchContainer(container_id) from error
@@ -512,5 +512,5 @@ class DockerRuntime:
                 path = f"containers/{container.id}/stats"
                 params = {"stream": "false", "one-shot": "true"}
                 stats = await self._docker._query_json(path, params=params)
-                return reading.read_stats(container.name, stats, container.started_at)
+                return parsing.read_stats(container.name, stats, container.started_at)
         return None

@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
 from orchestrator.kubelet.runtime.docker.resources import resource_settings
-from orchestrator.kubelet.runtime.pod_group import cgroup_path
+from orchestrator.kubelet.runtime.pod_cgroup import cgroup_path
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, HostPort, Mount, PidNamespaceMode, SandboxConfig
 
 OWNER_LABEL = "podium.dev/owner"

@@ -21,15 +21,19 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.client.node_images import NodeImage
-from orchestrator.client.node_images import NodeImageList as KnownImages
-from orchestrator.client.node_usage import MachineUsage
-from orchestrator.kubelet.hosts_file import write_hosts
+from orchestrator.client.nodes.images import NodeImage
+from orchestrator.client.nodes.images import NodeImageList as KnownImages
+from orchestrator.client.nodes.usage import MachineUsage
+from orchestrator.kubelet.container_config.hosts_file import write_hosts
 from orchestrator.kubelet.runtime.errors import NoSuchContainer, RuntimeFailure
 from orchestrator.kubelet.runtime.exec import collect_exec_result
 from orchestrator.kubelet.runtime.image_user import check_non_root
 from orchestrator.kubelet.runtime.process.capabilities import dropped_capabilities
-from orchestrator.kubelet.runtime.process.disk import (
+from orchestrator.kubelet.runtime.process.host_ports import HostPortForwarder
+from orchestrator.kubelet.runtime.process.images import ImagePrograms
+from orchestrator.kubelet.runtime.process.logs import read_log
+from orchestrator.kubelet.runtime.process.network import PodNetwork
+from orchestrator.kubelet.runtime.process.pod_files import (
     StoredContainer,
     StoredPod,
     create_container_folder,
@@ -44,13 +48,14 @@ from orchestrator.kubelet.runtime.process.disk import (
     start_shim,
     store_pod,
 )
-from orchestrator.kubelet.runtime.process.figures import machine_usage, read_machine_info, session_pids, session_usage
-from orchestrator.kubelet.runtime.process.host_ports import HostPortForwarder
-from orchestrator.kubelet.runtime.process.images import ImagePrograms
-from orchestrator.kubelet.runtime.process.link import ShimClient, ShimContainerState
-from orchestrator.kubelet.runtime.process.logs import read_log
-from orchestrator.kubelet.runtime.process.network import PodNetwork
+from orchestrator.kubelet.runtime.process.proc_stats import (
+    machine_usage,
+    read_machine_info,
+    session_pids,
+    session_usage,
+)
 from orchestrator.kubelet.runtime.process.session import ProcessSession
+from orchestrator.kubelet.runtime.process.shim_client import ShimClient, ShimContainerState
 from orchestrator.kubelet.runtime.process.support import SUPPORT, SUPPORT_WITHOUT_NETWORK
 from orchestrator.kubelet.runtime.runtime import (
     ContainerConfig,

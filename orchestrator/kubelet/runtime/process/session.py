@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.process.link import connect_to_shim, pack_frame, read_frame
+from orchestrator.kubelet.runtime.process.shim_client import connect_to_shim, pack_frame, read_frame
 
 
 class ProcessSession:

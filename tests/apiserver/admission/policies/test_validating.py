@@ -13,7 +13,7 @@ from actors import System
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.server import ApiServer
 from orchestrator.client.protocol import Options
-from orchestrator.store.memory_log import MemoryLog
+from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.store import Store
 from tests.apiserver.admission.policies.making import RULE, message, register, validate
 from tests.apiserver.harness import ApiServerHarness, body_of, config_map, pod, start_api_server

@@ -18,8 +18,8 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import ExtensionOID
 
-from orchestrator.apiserver.certs import CertKeyPair, load_key, make_ca, make_serving_cert
 from orchestrator.client.protocol import Response
+from orchestrator.pki.certificates import CertKeyPair, load_key, make_ca, make_serving_cert
 from tests.apiserver.harness import ApiServerHarness
 
 Object = dict[str, Any]

@@ -14,13 +14,13 @@ import pytest
 from msgspec.structs import replace
 
 from actors import System
-from orchestrator.apiserver.certs import CertKeyPair, make_ca
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.door_messages import LocatePod
+from orchestrator.apiserver.frontend_messages import LocatePod
 from orchestrator.apiserver.server import ApiServer
-from orchestrator.apiserver.writes.cache import WriteTemplateCache
+from orchestrator.apiserver.writes.template_cache import WriteTemplateCache
 from orchestrator.client.protocol import Options, PatchType, Request, Response, Target, Verb
-from orchestrator.store.memory_log import MemoryLog
+from orchestrator.pki.certificates import CertKeyPair, make_ca
+from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.store import Store
 from tests.apiserver.admission.webhooks.programs import Program, configure, patch, program, rule, self_issued, webhook
 from tests.apiserver.harness import ADMIN, ApiServerHarness, body_of, config_map, encode, pod, request, start_api_server

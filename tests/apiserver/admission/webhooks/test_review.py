@@ -7,7 +7,7 @@ from typing import Any
 import orjson
 import pytest
 
-from orchestrator.apiserver.admission.webhooks.refusals import CallFailed, webhook_denied_error
+from orchestrator.apiserver.admission.webhooks.denials import CallFailed, webhook_denied_error
 from orchestrator.apiserver.admission.webhooks.review import parse_review_response
 
 PATCH = "W3sib3AiOiAicmVtb3ZlIiwgInBhdGgiOiAiL2EifV0="  # [{"op": "remove", "path": "/a"}]

@@ -1,0 +1,79 @@
+"""Creates actor instances from their specs, including those of supervisors."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from actors._core.accepted import accepted_types
+from actors._core.keyed import KeyedRestartManager
+from actors._core.restart_manager import RestartManager
+from actors.actor import Actor
+from actors.context import Context
+from actors.exit import Exit
+from actors.supervision import DynamicSupervisor, Keyed, Supervisor
+
+if TYPE_CHECKING:
+    from actors._core.cell import Cell
+    from actors.ref import Ref
+
+
+SUPERVISORS = (Supervisor, DynamicSupervisor, Keyed)
+
+
+class SupervisorActor(Actor):
+    """The actor that runs a ``Supervisor``, ``DynamicSupervisor`` or ``Keyed``. It takes no messages."""
+
+    def __init__(self, spec: Supervisor | DynamicSupervisor | Keyed) -> None:
+        self._spec = spec
+
+    async def start(self) -> None:
+        # A copy, because children appended meanwhile are started by whoever appends them.
+        for spec in tuple(getattr(self._spec, "children", ())):
+            await self.context.spawn(spec)
+
+    async def on_child_exit(self, child: Ref[Any], exit: Exit) -> None:
+        """Does nothing: the restart manager enforces the restart limit, and other final exits of children are no
+        failure."""
+
+
+class Root(Actor):
+    """The parent of all actors spawned without one."""
+
+    async def on_child_exit(self, child: Ref[Any], exit: Exit) -> None:
+        pass
+
+
+def _attach_restart_manager(cell: Cell, spec: Supervisor | DynamicSupervisor | Keyed) -> None:
+    match spec:
+        case Supervisor():
+            RestartManager(cell, spec.strategy, spec.intensity, shared=True)
+        case DynamicSupervisor():
+            RestartManager(cell, intensity=spec.intensity, shared=True)
+        case Keyed():
+            KeyedRestartManager(cell, spec)
+
+
+def create_instance(cell: Cell) -> Actor:
+    """Create the next instance of ``cell``'s actor and its context."""
+    factory: Any = cell.spec.factory
+    actor: Any
+    if type(factory) in SUPERVISORS:
+        actor = SupervisorActor(factory)
+        _attach_restart_manager(cell, factory)
+    else:
+        actor = factory(*cell.spec.args)
+        if not isinstance(actor, Actor):
+            raise TypeError(f"expected a factory of an Actor, found one of {type(actor).__qualname__}")
+    actor.context = Context(cell)
+    codec, cls = cell.system.codec, type(actor)
+    try:
+        cell.routes = codec.tables[cls]
+    except KeyError:
+        from actors.durable.hooks import (
+            prepare_actor_class,  # Imported here, so that ``import actors`` does not load it.
+        )
+
+        prepare_actor_class(cls, Actor)
+        cls._starts = cls.start is not Actor.start
+        cell.routes = codec.add_table(cls, accepted_types(cls, Actor))
+    return actor  # type: ignore[no-any-return]

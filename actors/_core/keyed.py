@@ -1,0 +1,144 @@
+"""An actor for each key: created by its first message, ended when it is idle, created again by the next message."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+
+from actors._core import lifecycle
+from actors._core.cell import Cell, State
+from actors._core.restart_manager import RestartManager
+from actors.errors import ActorError, StartFailed
+from actors.exit import CRASHED, MOVED, NORMAL, SHUTDOWN, Exit
+from actors.log import log
+from actors.ref import key_of_name
+from actors.supervision import ChildSpec, Keyed, child, should_restart_after
+from actors.timer import IdleTimeout
+
+RETRY_SECONDS = 0.25
+"""The delay between attempts to claim a key in a shared store, or to reach the node that holds the key."""
+
+
+class KeyedRestartManager(RestartManager):
+    """The children of a ``Keyed`` actor."""
+
+    __slots__ = ("_claims", "_idle_seconds", "_successors", "_template")
+
+    def __init__(self, cell: Cell, keyed: Keyed) -> None:
+        super().__init__(cell, intensity=keyed.intensity)
+        self._idle_seconds = keyed.idle_seconds
+        actor: Any = keyed.actor
+        self._template = actor if isinstance(actor, ChildSpec) else child(actor)
+        self._template.check_arguments("key")  # Report wrong factory arguments now, not at the first message.
+        claims = cell.system.claims
+        self._claims = None if claims is None or claims.holds(cell) else claims  # set if other systems share the keys
+        self._successors: dict[
+            str, Cell
+        ] = {}  # by name: actors that start once the previous actor of their key has stopped
+
+    def create(self, name: str) -> Cell | None:
+        """Create the actor called ``name``, which accepts messages at once. None if its parent is not running."""
+        if self._cell.state is not State.RUNNING:
+            return None
+        cell = self._successors.get(name)
+        if cell is None:
+            cell = Cell(self._cell.system, self._cell, name, f"{self._cell.path}/{name}", self._build_child_spec(name))
+            self._successors[name] = cell
+            if name not in self.children:
+                self._start_successor(name)
+        return cell
+
+    def _build_child_spec(self, name: str) -> ChildSpec:
+        template = self._template
+        return msgspec.structs.replace(template, args=(key_of_name(name), *template.args), name=name)
+
+    def remove(self, cell: Cell) -> None:
+        """Forget a dead child. Messages that came while it was being stopped go to the next actor of its key."""
+        super().remove(cell)
+        if self._claims is not None:
+            self._claims.release(cell)
+        if cell.name in self._successors:
+            self._start_successor(cell.name)
+
+    def _start_successor(self, name: str) -> None:
+        cell = self._successors.pop(name)
+        if self._cell.state is not State.RUNNING:
+            lifecycle.mark_dead(cell, Exit(SHUTDOWN))
+            return
+        cell.system.cells[cell.path] = self.children[name] = cell
+        cell.system.spawned += 1
+        self._get_restart_state(cell).task = self._start_repair_task(self._start_first_instance(cell), cell.path)
+
+    async def _start_first_instance(self, cell: Cell) -> None:
+        """Start an instance for the queued messages. This does not count as a restart."""
+        if self._claims is not None and not await self._find_host(cell):
+            self._get_restart_state(cell).task = None
+            lifecycle.mark_dead(cell, Exit(SHUTDOWN))
+            return
+        try:
+            await lifecycle.start(cell)
+        except StartFailed as failure:
+            exit_ = Exit(CRASHED, failure.error)
+            cell.fail_restart(exit_)
+            log.error("actor did not start", actor=cell.path, error=failure.error, exc_info=failure.trace)
+            await self._repair_child(cell, exit_, should_restart_after(cell.spec.restart, exit_))
+        else:
+            self._get_restart_state(cell).task = None
+            self._set_idle_timeout(cell)
+
+    async def _find_host(self, cell: Cell) -> bool:
+        """Decide whether the actor runs here or on another node. Returns False if the actor is no longer needed."""
+        failure: ActorError | None = None
+        while not self._should_skip_restart(cell):
+            try:
+                cell.spec = await cell.system.host(cell, self._build_child_spec(cell.name))
+            except ActorError as error:
+                if type(error) is not type(failure):
+                    log.warning("the messages of a key wait", actor=cell.path, error=str(error))
+                failure = error
+                await self._sleep_unless_stopped([cell], RETRY_SECONDS)
+            else:
+                return not self._should_skip_restart(cell)
+        return False
+
+    async def _start_next_instance(self, cell: Cell, exit_: Exit) -> Exit | None:
+        if self._claims is not None and not await self._find_host(cell):
+            return exit_
+        failure = await super()._start_next_instance(cell, exit_)
+        if failure is None:
+            self._set_idle_timeout(cell)
+        return failure
+
+    def ended(self, cell: Cell, exit_: Exit) -> None:
+        """Restart an actor that crashed. One that ended by itself starts again only if it has messages."""
+        if exit_.reason not in (NORMAL, MOVED):
+            super().ended(cell, exit_)
+            return
+        cell.notify_watchers(exit_, False)
+        self._get_restart_state(cell).task = self._start_repair_task(self._finish_or_reactivate(cell, exit_), cell.path)
+
+    async def _finish_or_reactivate(self, cell: Cell, exit_: Exit) -> None:
+        await lifecycle.tear_down_instance(cell, exit_)
+        if len(cell.box) and not self._should_skip_restart(cell):
+            await self._start_first_instance(cell)
+        else:
+            self._get_restart_state(cell).task = None
+            lifecycle.mark_dead(cell, Exit(SHUTDOWN) if cell.stop_ordered else exit_)
+
+    def _set_idle_timeout(self, cell: Cell) -> None:
+        """Set the idle timeout, unless ``start`` has set one.
+
+        The proxy of an actor on another node gets no timeout: it ends when that actor ends.
+        """
+        if self._claims is not None and not self._claims.holds(cell):
+            return
+        if self._idle_seconds is not None and cell.silence is None and cell.state is State.RUNNING:
+            cell.silence = IdleTimeout(cell, self._idle_seconds, _end_if_idle)
+
+
+def _end_if_idle(cell: Cell) -> None:
+    if not len(cell.box):
+        cell.end(Exit(NORMAL))
+    elif isinstance(cell.silence, IdleTimeout):
+        cell.silence.postpone()

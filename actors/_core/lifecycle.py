@@ -1,0 +1,197 @@
+"""Starts and ends the instances of an actor, with a deadline for each step."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Iterable
+from typing import TYPE_CHECKING, Any
+
+from actors._core import current
+from actors._core.cell import Cell, Instance, State
+from actors._core.owned import get_task_name
+from actors.errors import StartFailed
+from actors.exit import CRASHED, KILLED, SHUTDOWN, Exit, describe_error
+from actors.log import log
+
+if TYPE_CHECKING:
+    from actors.clock import Clock
+
+CANCEL_GRACE_SECONDS = 1.0
+"""Time that cancelled code gets for its cleanup before it is abandoned."""
+
+
+async def start(cell: Cell) -> None:
+    """Create and start an instance in the calling task. Raises ``StartFailed`` after cleaning up."""
+    cell.become_starting()
+    token = current.actor.set(cell)
+    try:
+        actor = cell.actor = cell.system.make(cell)
+        cell.receive = actor.receive
+        if actor._starts:
+            await actor.start()
+        early_exit = cell.exit
+        if early_exit is not None:
+            raise RuntimeError(f"it ended while it started: {early_exit.reason} {early_exit.error}")
+    except BaseException as error:
+        current.actor.reset(token)
+        try:
+            await tear_down_instance(cell, Exit(CRASHED, describe_error(error)))
+        finally:
+            cell.release_worker()
+        if isinstance(error, asyncio.CancelledError | KeyboardInterrupt):
+            raise
+        start_error = StartFailed(cell.path, describe_error(error))
+        start_error.explained = getattr(error, "explained", False)
+        raise start_error from error
+    current.actor.reset(token)
+    cell.become_running()
+
+
+async def tear_down_instance(cell: Cell, exit_: Exit) -> None:
+    """End the instance: its handler, timers, tasks and children (the youngest first), then call its ``stop`` hook."""
+    cell.note_exit(exit_)
+    await _end_handler(cell)
+    cell.cancel_timers()
+    await _cancel_tasks(cell)
+    if cell.keeper is not None:
+        await cell.keeper.stop_children()
+    actor = cell.release_instance()
+    if actor is not None and actor._overrides_hook("stop"):
+        await _run_stop_hook(cell, actor, exit_)
+    await _cancel_tasks(cell)  # Tasks started by the stop hook.
+    cell.cancel_timers()
+    cell.forget_tasks()
+
+
+async def stop(cell: Cell, exit_: Exit | None = None) -> None:
+    """End the actor for good, whatever its state. Returns when it is dead."""
+    cell.order_stop()
+    if cell.parent is not None and cell.parent.keeper is not None:
+        await cell.parent.keeper.finish_pending_restart(cell)
+    if cell.state is State.STOPPING:
+        await cell.until_dead()
+    if cell.is_dead():
+        return
+    exit_ = exit_ or Exit(SHUTDOWN)
+    if cell.state is State.ENDED:
+        exit_ = cell.exit or exit_
+    cell.become_stopping()
+    cell.system._on_actor_stopping(cell)
+    try:
+        await tear_down_instance(cell, exit_)
+    except BaseException:  # The caller was cancelled; others may wait for the stop, so finish it.
+        if cell.system.running:
+            cell.system.create_task(_complete_stop(cell, exit_), f"{cell.path}: end")
+        raise
+    mark_dead(cell, exit_)
+
+
+async def _complete_stop(cell: Cell, exit_: Exit) -> None:
+    """Complete an interrupted stop."""
+    await tear_down_instance(cell, exit_)
+    mark_dead(cell, exit_)
+
+
+def mark_dead(cell: Cell, exit_: Exit) -> None:
+    """Mark the actor dead, free its path, and turn its queued messages into dead letters."""
+    if cell.is_dead():
+        return  # A failed start and a stop can both get here.
+    cell.become_dead(exit_)
+    system = cell.system
+    system.forget(cell)
+    for frame in cell.box.drain():
+        system.dead_letters.publish(cell.path, frame, "stopped")
+    cell.notify_watchers(exit_, False)
+    if cell.parent is not None and cell.parent.keeper is not None:
+        cell.parent.keeper.remove(cell)
+        if not cell.stop_ordered:
+            ref = cell.ref
+            cell.parent.signal(lambda parent: parent.actor and parent.actor.on_child_exit(ref, exit_))
+    if cell.dead is not None and not cell.dead.done():
+        cell.dead.set_result(None)
+
+
+def abort(cell: Cell) -> list[asyncio.Future[Any]]:
+    """End the actor and its children now, without their ``stop``. Returns their tasks, which are cancelled."""
+    cell.order_stop()
+    if cell.state is State.RUNNING:
+        cell.become_stopping()
+    children = list(cell.keeper.children.values()) if cell.keeper is not None else []
+    tasks = [task for child in reversed(children) for task in abort(child)]
+    cell.cancel_timers()
+    cell.unstash()
+    mark_dead(cell, Exit(KILLED, "its system did not stop in time"))
+    return tasks + [task for task in cell.tasks or () if task is not asyncio.current_task() and task.cancel()]
+
+
+async def _end_handler(cell: Cell) -> None:
+    """Wait for the running handler. Cancel it at the deadline; abandon it if it ignores the cancellation."""
+    if cell.worker is None or cell.worker is asyncio.current_task():
+        return
+    clock = cell.system.clock
+    ended = cell.until_handler_ended()
+    if await wait_until_done(clock, cell.spec.stop_seconds, [ended]):
+        return
+    log.warning("handler cancelled", actor=cell.path, after_seconds=cell.spec.stop_seconds)
+    cell.cancel_handler()
+    if not await wait_until_done(clock, CANCEL_GRACE_SECONDS, [ended]):
+        log.error("handler ignores its cancellation and is abandoned", actor=cell.path)
+        cell.release_worker()
+
+
+async def _cancel_tasks(cell: Cell) -> None:
+    tasks = [task for task in cell.tasks or () if task is not asyncio.current_task()]
+    if not tasks:
+        return
+    for task in tasks:
+        task.cancel()
+    if not await wait_until_done(cell.system.clock, CANCEL_GRACE_SECONDS, tasks):
+        names = [get_task_name(task) for task in tasks if not task.done()]
+        log.error("tasks ignore their cancellation and are abandoned", actor=cell.path, tasks=names)
+
+
+async def _run_stop_hook(cell: Cell, actor: Instance, exit_: Exit) -> None:
+    system = cell.system
+    context = system.context.copy()
+    context.run(current.actor.set, cell)
+    task = system.loop.create_task(_as_coroutine(actor.stop(exit_)), name=f"{cell.path}: stop", context=context)
+    try:
+        if not await wait_until_done(system.clock, cell.spec.stop_seconds, [task]):
+            log.error("stop took too long and is cancelled", actor=cell.path, after_seconds=cell.spec.stop_seconds)
+            task.cancel()
+            await wait_until_done(system.clock, CANCEL_GRACE_SECONDS, [task])
+    except asyncio.CancelledError:
+        task.cancel()
+        raise
+    if task.done() and not task.cancelled() and task.exception() is not None:
+        log.error("stop crashed", actor=cell.path, exc_info=task.exception())
+
+
+async def _as_coroutine(awaitable: Awaitable[Any]) -> None:
+    await awaitable
+
+
+async def wait_until_done(clock: Clock, seconds: float, futures: Iterable[asyncio.Future[Any]]) -> bool:
+    """Wait at most ``seconds`` until all ``futures`` are done. Neither cancels them nor raises their exceptions."""
+    pending = [future for future in futures if not future.done()]
+    if not pending:
+        return True
+    done = asyncio.get_running_loop().create_future()
+
+    def on_future_done(_: object) -> None:
+        if not done.done() and all(future.done() for future in pending):
+            done.set_result(True)
+
+    def on_timeout() -> None:
+        if not done.done():
+            done.set_result(False)
+
+    for future in pending:
+        future.add_done_callback(on_future_done)
+    timer = clock.call_later(seconds, on_timeout)
+    try:
+        return bool(await done)
+    finally:
+        timer.cancel()
+        for future in pending:
+            future.remove_done_callback(on_future_done)

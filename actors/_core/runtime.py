@@ -1,0 +1,229 @@
+"""The services that the actors of a system share: time, randomness, codec, pending asks, dead letters and tasks.
+
+``System`` extends ``Runtime`` with the public API. Lower-level modules use only ``Runtime``.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import random
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Coroutine
+from threading import get_ident
+from typing import TYPE_CHECKING, Any, Protocol
+
+from actors._core import current
+from actors._core.asks import DOWN, OK, REFUSED, TOO_LARGE, PendingAsks
+from actors._core.call import PLAIN, read_call
+from actors.clock import Clock, LoopClock
+from actors.codec import Codec, Frame, Header, MessageNotAccepted, Route, TurnReached
+from actors.dead_letters import DeadLetters
+from actors.errors import UNHANDLED, Refused
+from actors.exit import Exit
+from actors.log import log
+from actors.message import Message, find_class_name
+from actors.ref import Ref
+from actors.spans import Spans
+
+if TYPE_CHECKING:
+    from actors._core.cell import Cell, Instance
+    from actors.durable.claims import Claims
+    from actors.durable.journal import Journal
+    from actors.supervision import ChildSpec
+
+Tap = Callable[[Header, Frame], object]
+
+
+class Scheduler(Protocol):
+    """Runs the handlers: ``worker.Workers``."""
+
+    def schedule(self, cell: Cell) -> None: ...
+    def run(self, cell: Cell) -> bool: ...
+    def repair_begins(self) -> None: ...
+    def repair_pauses(self) -> None: ...
+
+
+def add_counts(totals: dict[str, list[Any]], cell: Cell) -> None:
+    """Add the counts of one actor to those of its kind, in the order of ``Totals``."""
+    total = totals.get(cell.kind)
+    if total is None:
+        total = totals[cell.kind] = [0, 0, 0, 0, 0.0]
+    total[0] += cell.handled
+    total[1] += cell.box.dropped
+    total[2] += cell.restarts
+    total[3] += cell.crashes
+    total[4] += cell.busy
+
+
+class Runtime(ABC):
+    """The part of a ``System`` that the library's other modules use."""
+
+    __slots__ = ("__dict__", "__weakref__", "asks", "encode", "envelopes", "spans", "thread")
+    """The attributes that every message needs. As slots, they are read without a dict lookup."""
+    workers: Scheduler
+
+    def __init__(self, name: str, seed: int | None, tap: Tap | None) -> None:
+        self.name = name
+        self.seed = seed
+        self.tap = tap
+        self.spans: Spans | None = None
+        self.journal: Journal | None = None
+        self.claims: Claims | None = None
+        self.state_keys: dict[str, str] = {}
+        """For each actor that another node has spawned here, by path: the key of its state in the store."""
+        self.cells: dict[str, Cell] = {}
+        self.envelopes: dict[type[Message], bytes] = {}
+        self.spawned = self.restarts = self.crashes = 0
+        self.context = contextvars.Context()
+        self._ended_totals: dict[str, list[Any]] = {}  # the counts of dead actors by kind
+        self._tasks: dict[asyncio.Task[Any], None] = {}
+        self._running = False
+
+    def _create_services(self, clock: Clock | None) -> None:
+        """Create the services in the running event loop."""
+        self.loop = asyncio.get_running_loop()
+        self.thread = get_ident()
+        self.clock: Clock = clock or LoopClock(self.loop)
+        self.context = contextvars.copy_context()
+        self.context.run(current.actor.set, None)
+        self._shared_random = random.Random()  # All actors share this generator: one per actor would take 2.5 KB each.
+        self._random_source_counts: dict[str, int] = {}  # random sources created per path, in seeded systems only
+        self.random = self.random_for("")
+        self.codec = Codec(self.ref)
+        self.encode = self.codec.encode_raw  # saves an attribute lookup each time a ``Ref`` sends a message
+        self.asks = PendingAsks(self.clock, self.loop)
+        self.dead_letters = DeadLetters(self.codec, self.asks, self.clock, self._get_mailbox_capacity)
+
+    @property
+    def running(self) -> bool:
+        """True from the end of the start until ``stop`` is called."""
+        return self._running
+
+    # Provided by ``System``
+
+    @abstractmethod
+    def ref(self, path: str, node: str | None = None) -> Ref[Any]:
+        """The address ``path`` on this node or on ``node``, whether or not an actor exists there."""
+
+    @abstractmethod
+    def whereis(self, name: str) -> Ref[Any] | None:
+        """The living actor registered under ``name``, or else the one at that path."""
+
+    @abstractmethod
+    def create(self, path: str) -> Cell | None:
+        """Create the actor of a key for its first message; None if ``path`` is not below a ``Keyed``."""
+
+    @abstractmethod
+    async def host(self, cell: Cell, spec: ChildSpec) -> ChildSpec:
+        """Claim a keyed actor for this node in the store that several nodes share, if there is one.
+
+        Returns ``spec``, or the spec of a proxy if another node holds the actor.
+        Raises ``ActorError`` if the holder of the key cannot be determined, or if the other node cannot be reached.
+        """
+
+    @abstractmethod
+    def make(self, cell: Cell) -> Instance:
+        """Create the next instance of ``cell``'s actor."""
+
+    @abstractmethod
+    def gave_up(self, cell: Cell, exit_: Exit) -> None:
+        """Called when an actor without a parent has exceeded its restart limit."""
+
+    @abstractmethod
+    def _mark_closed(self) -> None:
+        """Called when the system begins to stop its actors."""
+
+    @abstractmethod
+    def _on_actor_stopping(self, cell: Cell) -> None:
+        """Called when the actor of ``cell`` begins to stop."""
+
+    @abstractmethod
+    def follow(self, asker: Cell, target: Cell) -> None:
+        """Look for an ask cycle over several nodes, because ``target`` waits for an actor on another node."""
+
+    # Services
+
+    def cell_of(self, ref: Ref[Any]) -> Cell | None:
+        """The cell of the actor at ``ref``; None if there is none or it is on another node."""
+        return self.cells.get(ref.path) if ref.node == self.name else None
+
+    def forget(self, cell: Cell) -> None:
+        """Free the path of a dead actor."""
+        if self.cells.get(cell.path) is cell:
+            del self.cells[cell.path]
+            add_counts(self._ended_totals, cell)
+
+    def random_for(self, path: str) -> random.Random:
+        """A random source for the actor at ``path``.
+
+        With a seed it depends on the seed, the path, and the number of earlier actors at the path: names drawn by a
+        successor must not clash with those of its predecessor.
+        """
+        if self.seed is None:
+            return self._shared_random
+        earlier_count = self._random_source_counts.get(path, 0)
+        self._random_source_counts[path] = earlier_count + 1
+        return random.Random(f"{self.seed}/{path}#{earlier_count}" if earlier_count else f"{self.seed}/{path}")
+
+    def create_task(self, coroutine: Coroutine[Any, Any, Any], name: str) -> asyncio.Task[Any]:
+        """Start a task of the library itself, in a context without a current actor. It is kept until it ends."""
+        task = self.loop.create_task(coroutine, name=name, context=self.context.copy())
+        self._tasks[task] = None
+        task.add_done_callback(self._on_task_done)
+        return task
+
+    def _on_task_done(self, task: asyncio.Task[Any]) -> None:
+        del self._tasks[task]
+        if not task.cancelled() and task.exception() is not None:
+            log.critical("a task of the actor library crashed", task=task.get_name(), exc_info=task.exception())
+
+    def observe(self, path: str, frame: Frame) -> None:
+        """Call the ``System(tap=...)`` observer with a frame that is put into the mailbox at ``path``."""
+        assert self.tap is not None, "only called with a tap"
+        self.tap(self.codec.decode_header(path, frame), frame)
+
+    def refuse(self, correlation: int, refusal: Refused) -> None:
+        """Answer an ask with ``Refused``."""
+        try:
+            body = self.codec.encode_value((refusal.code, refusal.message, refusal.detail))
+        except TypeError:
+            body = self.codec.encode_value((refusal.code, refusal.message, repr(refusal.detail)))
+        self.asks.answer(correlation, REFUSED, body)
+
+    def answer_down(self, correlation: int, cell: Cell, exit_: Exit) -> None:
+        """Answer an ask with ``Down``, because the instance of ``cell`` ended."""
+        body = self.codec.encode_value((cell.path, exit_.reason, exit_.error, False))
+        self.asks.answer(correlation, DOWN, body)
+
+    def too_large(self, path: str, frame: Frame, size: int, limit: int) -> None:
+        """Handle a frame that exceeds the limit of a connection."""
+        correlation, _, _ = read_call(frame[1])
+        if correlation:
+            message = find_class_name(self.codec.resolve_route(frame[0]).type_name)
+            self.asks.answer(correlation, TOO_LARGE, self.codec.encode_value((message, size, limit)))
+        self.dead_letters.publish(path, frame, "too large")
+
+    def undecodable(self, cell: Cell, frame: Frame, route: Route, error: Exception) -> None:
+        """Handle a frame whose type is unknown here or whose body does not fit its type.
+
+        A ``Turn`` also arrives here, because its decoder raises; it gets a normal reply.
+        """
+        correlation, _, _ = read_call(frame[1])
+        if isinstance(error, TurnReached):
+            self.asks.answer(correlation, OK, PLAIN)
+            return
+        if isinstance(error, MessageNotAccepted):
+            if correlation:
+                self.refuse(correlation, Refused(UNHANDLED, f"{cell.path} has no case for {route.type_name}"))
+            self.dead_letters.publish(cell.path, frame, UNHANDLED)
+            return
+        is_known_type = route.decode is not None
+        if correlation:
+            reason = str(error) if is_known_type else f"the type {route.type_name} is not known here"
+            self.refuse(correlation, Refused("undecodable", reason))
+        self.dead_letters.publish(cell.path, frame, "undecodable" if is_known_type else "unknown type")
+
+    def _get_mailbox_capacity(self, path: str) -> int:
+        cell = self.cells.get(path)
+        return cell.box.capacity if cell is not None else 0

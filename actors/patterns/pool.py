@@ -1,0 +1,211 @@
+"""Worker pools: one address for a number of workers that grows and shrinks with the load."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import Callable
+from functools import partial
+from typing import Any, cast
+
+import msgspec
+
+from actors._core.abandon import Abandonable
+from actors._core.cell import State
+from actors._core.drain import drain
+from actors._core.owned import ELSEWHERE, when_asker_left
+from actors.actor import Actor
+from actors.errors import AskTimeout, Escalated, Refused
+from actors.exit import Exit
+from actors.message import Ask, Message, Progress, Tell
+from actors.ref import Ref
+from actors.supervision import ChildSpec, Intensity, child, temporary
+
+MIN_SECONDS = 0.001
+"""The minimum delay of the timer that stops idle workers. A delay that rounds to zero would make it fire endlessly."""
+
+
+class PoolSize(msgspec.Struct, frozen=True):
+    """The number of workers of a pool: it adds workers while jobs wait and stops those that were idle too long."""
+
+    minimum: int = 1
+    maximum: int = 8
+    idle_seconds: float = 30.0
+    job_seconds: float = 60.0
+    """A worker that takes longer for a job is killed."""
+    intensity: Intensity = Intensity()
+    """The pool crashes if idle workers end more often than this limit allows."""
+
+    def __post_init__(self) -> None:
+        if not 0 <= self.minimum <= self.maximum or self.maximum < 1:
+            raise ValueError(f"expected 0 <= minimum <= maximum, found {self.minimum} and {self.maximum}")
+
+
+class PoolStatistics(msgspec.Struct, frozen=True):
+    """Statistics of a pool."""
+
+    workers: int
+    """Includes workers that are starting."""
+    idle: int
+    queued: int
+    """Jobs that wait for a worker."""
+    done: int
+
+
+class PoolStatus(Ask[PoolStatistics], wire_name="actors.pool.PoolStatus"):
+    """To a pool: return its statistics."""
+
+
+class Shrink(Tell, wire_name="actors.pool.Shrink"):
+    """Sent by the pool to itself when a worker may have been idle for long enough."""
+
+
+class Pool(Actor):
+    """Assigns each message to a worker, one at a time per worker, and replies with the worker's result.
+
+    ``worker`` is the factory or spec of the workers, which are replaced instead of restarted. At most ``later`` jobs
+    (an option of the pool's own spec, default 256) can be unfinished; beyond that the pool handles no further messages
+    and its mailbox's policy applies. If a worker crashes, its job is refused ("crashed") and not retried. A job whose
+    asker has stopped waiting is not started; if it has begun, the worker's ``context.while_asked`` ends it.
+    """
+
+    def __init__(self, worker: Callable[..., Any] | ChildSpec, size: PoolSize | None = None) -> None:
+        spec = worker if isinstance(worker, ChildSpec) else child(worker)
+        spec.check_arguments()  # Report wrong factory arguments now, not when the first worker starts.
+        self._spec = msgspec.structs.replace(spec, restart=temporary, name=None)
+        self._size = size or PoolSize()
+        self._idle: list[tuple[Ref[Any], float]] = []  # (worker, idle since); the last entry is used first
+        self._pending_claims: deque[asyncio.Future[Ref[Any]]] = deque()
+        self._idle_exit_times: deque[float] = deque()
+        self._worker_count = self._done_count = 0
+        self._shrink_scheduled = False
+
+    async def start(self) -> None:
+        while self._worker_count < self._size.minimum:
+            self._worker_count += 1
+            self._release_worker(await self.context.spawn(self._spec))
+
+    async def receive(self, message: Any) -> Any:
+        match message:
+            case Shrink():
+                await self._stop_idle_workers()
+            case Progress():
+                pass
+            case PoolStatus():
+                queued = sum(not claim.done() for claim in self._pending_claims)
+                return PoolStatistics(self._worker_count, len(self._idle), queued, self._done_count)
+            case _:
+                claim, reply_wait = self._claim_worker(), Abandonable()
+                has_asker_left = when_asker_left(self.context._cell, partial(_abandon_job, claim, reply_wait))
+                return self.context.later(self._run_job_when_claimed(message, claim, has_asker_left, reply_wait), "job")
+        return None
+
+    async def on_child_exit(self, child: Ref[Any], exit: Exit) -> None:
+        """Replace a worker that ended.
+
+
+        An idle worker's exit counts towards the restart limit, to prevent endless replacement.
+        """
+        self._worker_count -= 1
+        now = self.context.clock.monotonic()
+        if any(ref == child for ref, _ in self._idle):
+            self._idle = [(ref, since) for ref, since in self._idle if ref != child]
+            if self._size.intensity.exceeded(self._idle_exit_times, now):
+                raise Escalated(child.path, f"workers end without a job, the last by: {exit.error}")
+            self._idle_exit_times.append(now)
+            if len(self._idle_exit_times) > self._size.intensity.restarts:
+                self._idle_exit_times.popleft()
+        while self._worker_count < self._size.minimum or (
+            self._pending_claims and self._worker_count < self._size.maximum
+        ):
+            self._add_worker()
+
+    def _claim_worker(self) -> asyncio.Future[Ref[Any]]:
+        """Reserve the next free worker, first come first served."""
+        claim: asyncio.Future[Ref[Any]] = self.context.system.loop.create_future()
+        if self._idle:
+            claim.set_result(self._idle.pop()[0])
+        else:
+            self._pending_claims.append(claim)
+            if self._worker_count < self._size.maximum:
+                self._add_worker()
+        return claim
+
+    def _add_worker(self) -> None:
+        self._worker_count += 1
+        self.context.task(self._spawn_worker(), "a worker starts")
+
+    async def _spawn_worker(self) -> None:
+        self._release_worker(await self.context.spawn(self._spec))
+
+    async def _run_job_when_claimed(
+        self,
+        message: Message,
+        claim: asyncio.Future[Ref[Any]],
+        has_asker_left: Callable[[], bool],
+        reply_wait: Abandonable,
+    ) -> Any:
+        worker = await claim
+        if has_asker_left():
+            self._release_worker(worker)
+            return ELSEWHERE
+        return await self._ask_worker(worker, message, reply_wait)
+
+    async def _ask_worker(self, worker: Ref[Any], message: Message, reply_wait: Abandonable) -> Any:
+        """Let a reserved worker do a job. Kills the worker if the job takes too long.
+
+        Abandoning ``reply_wait`` cancels the ask to the worker. The worker stays reserved until it has ended the job.
+        """
+        system = self.context.system
+        deadline = system.clock.monotonic() + self._size.job_seconds
+        try:
+            async with reply_wait:
+                reply = await worker.ask(cast("Ask[Any]", message), self._size.job_seconds)
+        except AskTimeout:
+            system.kill(worker.path)
+            raise
+        except Refused:
+            cell = system.cell_of(worker) if reply_wait.abandoned else None
+            if cell is not None and not await drain(cell, deadline - system.clock.monotonic()):
+                system.kill(worker.path)
+            raise
+        finally:
+            self._done_count += 1
+            cell = self.context.system.cells.get(worker.path)
+            if cell is not None and cell.state is State.RUNNING:
+                self._release_worker(worker)
+        return reply
+
+    def _release_worker(self, worker: Ref[Any]) -> None:
+        while self._pending_claims:
+            claim = self._pending_claims.popleft()
+            if not claim.done():
+                claim.set_result(worker)
+                return
+        self._idle.append((worker, self.context.clock.monotonic()))
+        self._schedule_shrink()
+
+    def _schedule_shrink(self) -> None:
+        """Set a timer for the time when the longest idle worker may be stopped."""
+        if self._shrink_scheduled or not self._idle or self._worker_count <= self._size.minimum:
+            return
+        self._shrink_scheduled = True
+        _, since = self._idle[0]
+        remaining = since + self._size.idle_seconds - self.context.clock.monotonic()
+        self.context.signal_after(max(MIN_SECONDS, remaining), Shrink())
+
+    async def _stop_idle_workers(self) -> None:
+        self._shrink_scheduled = False
+        now = self.context.clock.monotonic()
+        idle_seconds = self._size.idle_seconds
+        while self._idle and self._worker_count > self._size.minimum and self._idle[0][1] + idle_seconds <= now:
+            worker, _ = self._idle.pop(0)
+            self._worker_count -= 1
+            await self.context.stop_child(worker)
+        self._schedule_shrink()
+
+
+def _abandon_job(claim: asyncio.Future[Ref[Any]], reply_wait: Abandonable) -> None:
+    """Cancel a job whose asker has stopped waiting, whether or not the job has a worker yet."""
+    claim.cancel()
+    reply_wait.abandon()

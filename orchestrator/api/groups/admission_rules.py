@@ -1,0 +1,97 @@
+"""Defaults and validation that admission webhooks and admission policies share: rules, selectors and match
+conditions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from orchestrator.api.admission.expressions import BOOL, PolicyScope
+from orchestrator.api.admission.validation import get_admission_compiler
+from orchestrator.api.cel.errors import CelError
+from orchestrator.api.strategy import setdefault
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.field import FieldError, Path, duplicate, invalid, not_supported, required, too_many
+from orchestrator.apimachinery.names import check_label_key
+
+GROUP = "admissionregistration.k8s.io"
+MAX_CONDITIONS = 64
+"""The maximum number of match conditions of one webhook or policy, as in Kubernetes."""
+_OPERATIONS = ("*", "CONNECT", "CREATE", "DELETE", "UPDATE")
+_SCOPES = ("*", "Cluster", "Namespaced")
+_RULE_LISTS = {"operations": "operations", "apiGroups": "API groups", "apiVersions": "API versions"}
+"""The list fields of a rule that allow no other item beside ``*``, each with its name in error messages."""
+
+
+def set_rule_defaults(rules: list[Object] | None) -> None:
+    for rule in rules or ():
+        setdefault(rule, "scope", "*")
+
+
+def set_matching_defaults(holder: Object) -> None:
+    setdefault(holder, "matchPolicy", "Equivalent")
+    setdefault(holder, "namespaceSelector", {})
+    setdefault(holder, "objectSelector", {})
+
+
+def validate_admission_rule(rule: Object, path: Path) -> Iterator[FieldError]:
+    for name, description in _RULE_LISTS.items():
+        values = rule.get(name) or []
+        if not values:
+            yield required(path.child(name))
+        if len(values) > 1 and "*" in values:
+            yield invalid(path.child(name), values, f"if '*' is present, must not specify other {description}")
+    for position, operation in enumerate(rule.get("operations") or ()):
+        if operation not in _OPERATIONS:
+            yield not_supported(path.child("operations").index(position), operation, _OPERATIONS)
+    for position, version in enumerate(rule.get("apiVersions") or ()):
+        if not version:
+            yield required(path.child("apiVersions").index(position))
+    if rule.get("scope") is not None and rule["scope"] not in _SCOPES:
+        yield not_supported(path.child("scope"), rule["scope"], _SCOPES)
+    yield from _validate_rule_resources(rule.get("resources") or [], path.child("resources"))
+
+
+def _validate_rule_resources(resources: list[str], path: Path) -> Iterator[FieldError]:
+    """The errors in a rule's ``resources``: empty names, and names that a wildcard in the list already covers."""
+    if not resources:
+        yield required(path)
+    for position, name in enumerate(resources):
+        resource, _, subresource = name.partition("/")
+        item_path, earlier = path.index(position), resources[:position]
+        if not name:
+            yield required(item_path)
+        elif subresource and f"{resource}/*" in earlier:
+            yield invalid(item_path, name, f"if '{resource}/*' is present, must not specify {name}")
+        elif subresource and f"*/{subresource}" in earlier:
+            yield invalid(item_path, name, f"if '*/{subresource}' is present, must not specify {name}")
+    if len(resources) > 1 and "*/*" in resources:
+        yield invalid(path, resources, "if '*/*' is present, must not specify other resources")
+    if "*" in resources and any("/" not in name and name != "*" for name in resources):
+        yield invalid(path, resources, "if '*' is present, must not specify other resources without subresources")
+
+
+def validate_match_conditions(
+    conditions: list[Object], path: Path, scope: PolicyScope | None = None
+) -> Iterator[FieldError]:
+    """Validates match conditions. ``scope`` is None if they belong to a webhook."""
+    if len(conditions) > MAX_CONDITIONS:
+        yield too_many(path, len(conditions), MAX_CONDITIONS)
+        return
+    seen: set[str] = set()
+    for position, condition in enumerate(conditions):
+        condition_path, name = path.index(position), condition.get("name") or ""
+        expression = (condition.get("expression") or "").strip()
+        if not expression:
+            yield required(condition_path.child("expression"))
+        else:
+            try:
+                get_admission_compiler(scope).compile(expression, BOOL)
+            except CelError as error:
+                yield invalid(condition_path.child("expression"), expression, str(error))
+        if not name:
+            yield required(condition_path.child("name"))
+        else:
+            yield from (invalid(condition_path.child("name"), name, text) for text in check_label_key(name))
+        if name and name in seen:
+            yield duplicate(condition_path.child("name"), name)
+        seen.add(name)

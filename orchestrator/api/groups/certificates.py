@@ -1,0 +1,249 @@
+"""Defaults, validation and table columns of the kinds that concern certificates."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from orchestrator.api.strategy import Rules, setdefault
+from orchestrator.api.table_cells import NONE, format_object_age, name_of, parse_columns
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.field import (
+    FieldError,
+    Path,
+    duplicate,
+    forbidden,
+    invalid,
+    not_supported,
+    required,
+    too_long,
+    validate_immutable,
+)
+from orchestrator.apimachinery.names import NameRule, check_dns_label, check_dns_subdomain, check_path_segment
+from orchestrator.apimachinery.quoting import quote
+from orchestrator.apimachinery.timestamps import short_duration
+
+GROUP = "certificates.k8s.io"
+MIN_SECONDS = 600
+MIN_POD_SECONDS, MAX_POD_SECONDS = 3600, 91 * 86400
+"""The minimum and maximum lifetime that a PodCertificateRequest may ask for."""
+MAX_KUBERNETES_SECONDS = 86400
+"""The maximum lifetime for Kubernetes' own signers, which is also the default lifetime."""
+MAX_DOMAIN = 253
+MAX_SIGNER = MAX_DOMAIN + 1 + 63 + 1 + 253
+"""The maximum length of a signer's name, which may have the form ``<domain>/<namespace>.<name>``."""
+MAX_UID = 128
+USAGES = (
+    "any",
+    "cert sign",
+    "client auth",
+    "code signing",
+    "content commitment",
+    "crl sign",
+    "data encipherment",
+    "decipher only",
+    "digital signature",
+    "email protection",
+    "encipher only",
+    "ipsec end system",
+    "ipsec tunnel",
+    "ipsec user",
+    "key agreement",
+    "key encipherment",
+    "microsoft sgc",
+    "netscape sgc",
+    "ocsp signing",
+    "s/mime",
+    "server auth",
+    "signing",
+    "timestamping",
+)
+_SPEC = Path("spec")
+_SIGNER = _SPEC.child("signerName")
+
+
+def validate_signer_name(name: str, path: Path = _SIGNER) -> list[FieldError]:
+    """Validate a signer name: a domain and a path, such as ``example.com/signer-name``."""
+    if not name:
+        return [required(path)]
+    domain, slash, rest = name.partition("/")
+    if not slash or "/" in rest:
+        text = "must be a fully qualified domain and path of the form 'example.com/signer-name'"
+        return [invalid(path, name, text)]
+    errors = [too_long(path, MAX_DOMAIN)] if len(domain) > MAX_DOMAIN else []
+    errors += _validate_dns_labels(path, domain, check_dns_label)
+    if "." not in domain:
+        errors.append(invalid(path, domain, "should be a domain with at least two segments separated by dots"))
+    errors += _validate_dns_labels(path, rest, check_dns_subdomain)
+    if len(name) > MAX_SIGNER:
+        errors.append(too_long(path, MAX_SIGNER))
+    return errors
+
+
+def _validate_dns_labels(path: Path, text: str, rule: NameRule) -> list[FieldError]:
+    """The errors in the first invalid label of ``text``."""
+    for label in text.split("."):
+        if messages := rule(label):
+            return [invalid(path, text, f"validating label {quote(label)}: {message}") for message in messages]
+    return []
+
+
+def _validate_csr(obj: Object) -> list[FieldError]:
+    spec = obj.get("spec") or {}
+    errors: list[FieldError] = []
+    if not spec.get("request"):
+        errors.append(
+            invalid(_SPEC.child("request"), spec.get("request") or "", "PEM block type must be CERTIFICATE REQUEST")
+        )
+    usages, path = spec.get("usages") or [], _SPEC.child("usages")
+    if not usages:
+        errors.append(required(path, "usages must be provided"))
+    for position, usage in enumerate(usages):
+        if usage not in USAGES:
+            errors.append(not_supported(path.index(position), usage, USAGES))
+        if usage in usages[:position]:
+            errors.append(duplicate(path.index(position), usage))
+    errors.extend(validate_signer_name(spec.get("signerName") or ""))
+    seconds = spec.get("expirationSeconds")
+    if seconds is not None and seconds < MIN_SECONDS:
+        text = "may not specify a duration less than 600 seconds (10 minutes)"
+        errors.append(invalid(_SPEC.child("expirationSeconds"), seconds, text))
+    return errors
+
+
+def _validate_csr_conditions(new: Object, old: Object) -> list[FieldError]:
+    """Validates that an Approved, Denied or Failed condition stays, and that Approved and Denied are not both set."""
+    path = Path("status", "conditions")
+    kinds, before = (
+        [condition.get("type") for condition in (csr.get("status") or {}).get("conditions") or ()] for csr in (new, old)
+    )
+    errors = [
+        forbidden(path, f'updates may not remove a condition of type "{kind}"')
+        for kind in ("Approved", "Denied", "Failed")
+        if kind in before and kind not in kinds
+    ]
+    if "Approved" in kinds and "Denied" in kinds:
+        errors.append(invalid(path, "Denied", "Approved and Denied conditions are mutually exclusive"))
+    return errors
+
+
+def _validate_trust_bundle(obj: Object) -> list[FieldError]:
+    spec = obj.get("spec") or {}
+    errors = validate_signer_name(spec["signerName"]) if spec.get("signerName") else []
+    if "-----BEGIN CERTIFICATE-----" not in (spec.get("trustBundle") or ""):
+        text = "at least one trust anchor must be provided"
+        errors.append(invalid(_SPEC.child("trustBundle"), "<value omitted>", text))
+    return errors
+
+
+def _validate_trust_bundle_update(new: Object, old: Object) -> list[FieldError]:
+    after, before = ((bundle.get("spec") or {}).get("signerName") or "" for bundle in (new, old))
+    return validate_immutable(_SPEC.child("signerName"), after, before)
+
+
+def _make_bundle_name_rule(obj: Object) -> NameRule:
+    """The name rule of a ClusterTrustBundle.
+
+    A signer ``example.com/name`` requires the prefix ``example.com:name:``.
+    """
+    signer = (obj.get("spec") or {}).get("signerName") or ""
+    prefix = signer.replace("/", ":") + ":"
+
+    def validate_name(name: str) -> list[str]:
+        if not signer:
+            message = 'ClusterTrustBundle without signer name must not have ":" in its name'
+            return [message] if ":" in name else check_dns_subdomain(name)
+        if not name.startswith(prefix):
+            return [f"ClusterTrustBundle for signerName {signer} must be named with prefix {prefix}"]
+        return check_dns_subdomain(name.removeprefix(prefix))
+
+    return validate_name
+
+
+def _validate_pod_certificate_request(obj: Object) -> list[FieldError]:
+    spec = obj.get("spec") or {}
+    errors = validate_signer_name(spec.get("signerName") or "")
+    for owner in ("pod", "serviceAccount", "node"):
+        name, uid = spec.get(f"{owner}Name") or "", spec.get(f"{owner}UID") or ""
+        errors += [invalid(_SPEC.child(f"{owner}Name"), name, text) for text in check_dns_subdomain(name)]
+        if not uid:
+            errors.append(invalid(_SPEC.child(f"{owner}UID"), uid, "must not be empty"))
+        elif len(uid) > MAX_UID:
+            errors.append(too_long(_SPEC.child(f"{owner}UID"), MAX_UID))
+    domain = (spec.get("signerName") or "").partition("/")[0]
+    longest = MAX_KUBERNETES_SECONDS if f".{domain}".endswith(".kubernetes.io") else MAX_POD_SECONDS
+    seconds = spec["maxExpirationSeconds"]
+    if not MIN_POD_SECONDS <= seconds <= longest:
+        text = f"must be in the range [{MIN_POD_SECONDS}, {longest}]"
+        errors.append(invalid(_SPEC.child("maxExpirationSeconds"), seconds, text))
+    return errors
+
+
+def _get_pod_request_selectable_fields(obj: Object) -> dict[str, str]:
+    spec = obj.get("spec") or {}
+    return {f"spec.{key}": spec.get(key) or "" for key in ("signerName", "podName", "nodeName")}
+
+
+def _set_pod_request_defaults(obj: Object) -> None:
+    setdefault(obj.setdefault("spec", {}), "maxExpirationSeconds", MAX_KUBERNETES_SECONDS)
+
+
+def _format_csr_condition(obj: Object) -> str:
+    status = obj.get("status") or {}
+    kinds = {condition.get("type") for condition in status.get("conditions") or ()}
+    text = "Denied" if "Denied" in kinds else "Approved" if "Approved" in kinds else "Pending"
+    if "Failed" in kinds:
+        text += ",Failed"
+    return f"{text},Issued" if status.get("certificate") else text
+
+
+def _build_csr_row(obj: Object, now: float) -> list[Any]:
+    spec = obj.get("spec") or {}
+    seconds = spec.get("expirationSeconds")
+    duration = NONE if seconds is None else short_duration(seconds)
+    return [
+        name_of(obj),
+        format_object_age(obj, now),
+        spec.get("signerName") or NONE,
+        spec.get("username") or "",
+        duration,
+        _format_csr_condition(obj),
+    ]
+
+
+RULES = (
+    Rules(
+        group=GROUP,
+        kind="CertificateSigningRequest",
+        namespaced=False,
+        name_rule=check_path_segment,
+        has_status=True,
+        check=_validate_csr,
+        check_update=lambda new, old: validate_immutable(_SPEC, new.get("spec"), old.get("spec")),
+        check_status=_validate_csr_conditions,
+        own_fields=lambda obj: {"spec.signerName": (obj.get("spec") or {}).get("signerName") or ""},
+        columns=parse_columns("Name", "Age", "SignerName", "Requestor", "RequestedDuration", "Condition"),
+        row=_build_csr_row,
+    ),
+    Rules(
+        group=GROUP,
+        kind="ClusterTrustBundle",
+        namespaced=False,
+        name_rule_of=_make_bundle_name_rule,
+        unconditional_update=False,
+        check=_validate_trust_bundle,
+        check_update=_validate_trust_bundle_update,
+        own_fields=lambda obj: {"spec.signerName": (obj.get("spec") or {}).get("signerName") or ""},
+        columns=parse_columns("Name", "SignerName"),
+        row=lambda obj, _now: [name_of(obj), (obj.get("spec") or {}).get("signerName") or ""],
+    ),
+    Rules(
+        group=GROUP,
+        kind="PodCertificateRequest",
+        has_status=True,
+        unconditional_update=False,
+        default=_set_pod_request_defaults,
+        check=_validate_pod_certificate_request,
+        own_fields=_get_pod_request_selectable_fields,
+        check_update=lambda new, old: validate_immutable(_SPEC, new.get("spec"), old.get("spec")),
+    ),
+)

@@ -1,0 +1,183 @@
+"""Defaults, validation and table columns of Pod and PodTemplate."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+import msgspec
+
+from orchestrator.api.groups.core.pod_table import POD_COLUMNS, pod_row, pod_row_conditions
+from orchestrator.api.groups.core.warnings import pod_warnings, template_warnings
+from orchestrator.api.groups.workload_rules import WorkloadRules
+from orchestrator.api.pod.defaults import default_pod, default_pod_status, default_template
+from orchestrator.api.pod.disabled_fields import POD_DISABLED_FIELDS, DisabledFields
+from orchestrator.api.pod.label_keys import merge_label_keys
+from orchestrator.api.pod.qos import qos_class
+from orchestrator.api.pod.resources import default_pod_resources
+from orchestrator.api.pod.status_validation import validate_pod_status
+from orchestrator.api.pod.update_validation import validate_pod_update
+from orchestrator.api.pod.validation import validate_new_pod, validate_pod, validate_template
+from orchestrator.api.strategy import spec_changed
+from orchestrator.api.table_cells import build_container_cells, format_labels, name_of, parse_columns
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.field import Path
+
+_TEMPLATE_DISABLED_FIELDS = DisabledFields(("template", "spec"))
+
+
+def _build_pending_status(pod: Object) -> Object:
+    spec = pod["spec"]
+    status: Object = {"phase": "Pending"}
+    if spec.get("schedulingGates"):
+        status["conditions"] = [
+            {
+                "type": "PodScheduled",
+                "status": "False",
+                "reason": "SchedulingGated",
+                "message": "Scheduling is blocked due to non-empty scheduling gates",
+                "lastProbeTime": None,
+                "lastTransitionTime": pod["metadata"].get("creationTimestamp"),
+            }
+        ]
+    status["qosClass"] = qos_class(spec)
+    return status
+
+
+def _prepare_for_create(pod: Object) -> None:
+    POD_DISABLED_FIELDS.drop_on_create(pod)
+    merge_label_keys(pod)
+    if "resources" in (spec := pod["spec"]):
+        default_pod_resources(spec)
+        pod["status"]["qosClass"] = qos_class(spec)
+
+
+def _fill_status_defaults(obj: Object) -> None:
+    """Add the zero values that Go writes for conditions and container statuses, and complete ``podIP`` and
+    ``podIPs``."""
+    status = obj.get("status")
+    if not status:
+        return
+    for key in ("volumeHealth", "nodeAllocatableResourceClaimStatuses"):  # behind feature gates
+        status.pop(key, None)
+    for condition in status.get("conditions") or ():
+        for key in ("lastProbeTime", "lastTransitionTime"):
+            if key not in condition:
+                condition[key] = None
+    for key in ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses"):
+        for container in status.get(key) or ():
+            for part in ("state", "lastState"):
+                if part not in container:
+                    container[part] = {}
+                elif container[part].get("running") == {}:
+                    container[part]["running"] = {"startedAt": None}
+            for mount in container.get("volumeMounts") or ():
+                mount.pop("volumeStatus", None)  # behind a feature gate
+    default_pod_status(status)
+
+
+def _prepare_for_status_update(new: Object, old: Object) -> None:
+    """Prepares a status update: keeps the stored owners, and the stored QoS class and claim statuses if they are
+    missing."""
+    meta, old_meta = new["metadata"], old["metadata"]
+    if "ownerReferences" in old_meta:
+        meta["ownerReferences"] = old_meta["ownerReferences"]
+    else:
+        meta.pop("ownerReferences", None)
+    status, old_status = new.setdefault("status", {}), old.get("status") or {}
+    if not status.get("qosClass") and old_status.get("qosClass"):
+        status["qosClass"] = old_status["qosClass"]
+    for key in ("resourceClaimStatuses", "extendedResourceClaimStatus"):
+        if key not in status and key in old_status:
+            status[key] = old_status[key]
+
+
+class _PodIpStatus(msgspec.Struct):
+    podIP: str = ""
+
+
+_is_plain_ipv4 = re.compile(r"(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}").fullmatch
+_decode_pod_ip_status = msgspec.msgpack.Decoder(_PodIpStatus).decode
+
+
+def _read_pod_ip(status: bytes) -> str:
+    """The ``podIP`` of an encoded status if it is obviously valid, otherwise ""."""
+    address = _decode_pod_ip_status(status).podIP
+    return address if _is_plain_ipv4(address) else ""
+
+
+def grace_seconds(pod: Object, requested: int | None) -> int:
+    """Seconds before a deleted pod may be removed: as requested, or from its spec. 0 if it has no node or has
+    finished."""
+    spec = pod.get("spec") or {}
+    if not spec.get("nodeName") or (pod.get("status") or {}).get("phase") in ("Failed", "Succeeded"):
+        return 0
+    seconds = requested if requested is not None else spec.get("terminationGracePeriodSeconds")
+    if seconds is None:
+        return 0
+    return 1 if seconds < 0 else int(seconds)
+
+
+def pod_selectable_fields(pod: Object) -> dict[str, str]:
+    spec, status = pod.get("spec") or {}, pod.get("status") or {}
+    addresses = status.get("podIPs")
+    return {
+        "spec.nodeName": spec.get("nodeName") or "",
+        "spec.restartPolicy": spec.get("restartPolicy") or "",
+        "spec.schedulerName": spec.get("schedulerName") or "",
+        "spec.serviceAccountName": spec.get("serviceAccountName") or "",
+        "spec.hostNetwork": "true" if spec.get("hostNetwork") else "false",
+        "status.phase": status.get("phase") or "",
+        "status.podIP": addresses[0].get("ip", "") if addresses else "",
+        "status.nominatedNodeName": status.get("nominatedNodeName") or "",
+    }
+
+
+def _default_pod_template(obj: Object) -> None:
+    default_template(obj.setdefault("template", {}))
+
+
+def _build_template_row(obj: Object, now: float) -> list[Any]:
+    template = obj.get("template") or {}
+    labels = (template.get("metadata") or {}).get("labels")
+    return [name_of(obj), *build_container_cells(template.get("spec")), format_labels(labels)]
+
+
+RULES = (
+    WorkloadRules(
+        group="",
+        kind="Pod",
+        has_status=True,
+        initial_status=_build_pending_status,
+        bumps_generation=spec_changed,
+        index=("spec.nodeName",),
+        default=default_pod,
+        create=_prepare_for_create,
+        update=POD_DISABLED_FIELDS.drop_on_update,
+        status=_prepare_for_status_update,
+        check=validate_pod,
+        check_new=validate_new_pod,
+        check_status=validate_pod_status,
+        warn=pod_warnings,
+        complete=_fill_status_defaults,
+        check_update=validate_pod_update,
+        own_address=_read_pod_ip,
+        own_fields=pod_selectable_fields,
+        columns=POD_COLUMNS,
+        row=pod_row,
+        row_conditions=pod_row_conditions,
+        grace_seconds=grace_seconds,
+    ),
+    WorkloadRules(
+        group="",
+        kind="PodTemplate",
+        bumps_generation=lambda new, old: new.get("template") != old.get("template"),
+        default=_default_pod_template,
+        create=_TEMPLATE_DISABLED_FIELDS.drop_on_create,
+        update=_TEMPLATE_DISABLED_FIELDS.drop_on_update,
+        warn=template_warnings("template"),
+        check=lambda obj: validate_template(obj.get("template") or {}, Path("template")),
+        columns=parse_columns("Name", "Containers", "Images", "Pod Labels"),
+        row=_build_template_row,
+    ),
+)

@@ -1,0 +1,204 @@
+"""Defaults, validation and table columns of ``resource.k8s.io``: dynamic resource allocation."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from orchestrator.api.groups.devices.claims import claim_errors, class_errors, template_errors
+from orchestrator.api.groups.devices.slices import slice_errors, validate_slice_update
+from orchestrator.api.groups.devices.status import drop_deallocated, status_errors
+from orchestrator.api.groups.devices.taints import taint_rule_errors
+from orchestrator.api.kind_warnings import UpdateWarningRules
+from orchestrator.api.strategy import Rules, setdefault, spec_changed
+from orchestrator.api.table_cells import build_name_age_row, format_object_age, name_of, parse_columns
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.field import FieldError, validate_immutable
+from orchestrator.apimachinery.timestamps import format_age
+
+GROUP = "resource.k8s.io"
+
+
+def _set_claim_spec_defaults(spec: Object) -> None:
+    setdefault(spec, "devices", {})
+    for request in spec["devices"].setdefault("requests", None) or ():
+        if request.get("exactly") is not None:
+            _set_device_request_defaults(request["exactly"])
+        for alternative in request.get("firstAvailable") or ():
+            _set_device_request_defaults(alternative)
+
+
+def _set_device_request_defaults(request: Object) -> None:
+    request.pop("derivedAttributes", None)  # this field is behind a feature gate
+    if not request.get("allocationMode"):
+        request["allocationMode"] = "ExactCount"
+    if request["allocationMode"] == "ExactCount":
+        setdefault(request, "count", 1)
+    for toleration in request.get("tolerations") or ():
+        toleration["operator"] = toleration.get("operator") or "Equal"
+
+
+def _set_claim_defaults(obj: Object) -> None:
+    _set_claim_spec_defaults(obj.setdefault("spec", {}))
+
+
+def _ensure_spec(obj: Object) -> None:
+    setdefault(obj, "spec", {})
+
+
+def _set_slice_defaults(obj: Object) -> None:
+    if pool := (obj.get("spec") or {}).get("pool"):
+        pool.setdefault("generation", 0)
+
+
+def _inherit_taint_time(new: Object, old: Object) -> None:
+    """A taint without ``timeAdded`` inherits it from the old taint."""
+    if taint := new["spec"].get("taint"):
+        setdefault(taint, "timeAdded", (old["spec"].get("taint") or {}).get("timeAdded"))
+
+
+def _set_claim_template_defaults(obj: Object) -> None:
+    inner = obj.setdefault("spec", {})
+    inner.setdefault("metadata", {})
+    _set_claim_spec_defaults(inner.setdefault("spec", {}))
+
+
+def _validate_spec_unchanged(new: Object, old: Object) -> list[FieldError]:
+    if not spec_changed(new, old) or (_has_no_requests(new) and _has_no_requests(old)):
+        return []
+    return validate_immutable("spec", new.get("spec"), old.get("spec"))
+
+
+def _has_no_requests(claim: Object) -> bool:
+    """Whether the spec has only an empty list of requests, which may be written as null."""
+    return claim.get("spec") in ({"devices": {"requests": None}}, {"devices": {"requests": []}})
+
+
+def _format_claim_state(obj: Object) -> str:
+    deleting, status = obj["metadata"].get("deletionTimestamp"), obj.get("status") or {}
+    states = ["deleted"] if deleting else []
+    if not status.get("allocation"):
+        return ",".join(states or ["pending"])
+    states.append("allocated")
+    if status.get("reservedFor"):
+        states.append("reserved")
+    return ",".join(states)
+
+
+def _build_claim_row(obj: Object, now: float) -> list[Any]:
+    return [name_of(obj), _format_claim_state(obj), format_object_age(obj, now)]
+
+
+def _drop_disabled_fields(obj: Object) -> None:
+    """Drops the fields of a ResourceSlice that are behind feature gates."""
+    spec = obj.get("spec") or {}
+    for key in ("partitionTypeAttribute", "skipNodeOperations"):
+        spec.pop(key, None)
+    for device in spec.get("devices") or ():
+        device.pop("nodeAllocatableResources", None)
+        for consumption in device.get("consumesCounters") or ():
+            consumption.pop("compatibilityGroups", None)
+        for attribute in (device.get("attributes") or {}).values():
+            for key in ("bools", "ints", "strings", "versions"):
+                attribute.pop(key, None)
+
+
+def _prepare_slice_for_update(new: Object, old: Object) -> None:
+    """Drops disabled fields. As upstream, the generation also counts a change of fields that are then dropped."""
+    if spec_changed(new, old):
+        _drop_disabled_fields(new)
+        if not spec_changed(new, old):
+            new["metadata"]["generation"] = (old["metadata"].get("generation") or 0) + 1
+
+
+def _collect_slice_warnings(obj: Object) -> list[str]:
+    driver = (obj.get("spec") or {}).get("driver") or ""
+    if driver == driver.lower():
+        return []
+    return [f'spec.driver: driver names should be lowercase; "{driver}" contains uppercase characters']
+
+
+def _build_taint_rule_row(obj: Object, now: float) -> list[Any]:
+    taint = (obj.get("spec") or {}).get("taint") or {}
+    added = format_age(taint["timeAdded"], now) if taint.get("timeAdded") else ""
+    return [
+        name_of(obj),
+        *(taint.get(key) or "" for key in ("key", "value", "effect")),
+        added,
+        format_object_age(obj, now),
+    ]
+
+
+def _get_slice_selectable_fields(obj: Object) -> dict[str, str]:
+    spec = obj.get("spec") or {}
+    return {"spec.nodeName": spec.get("nodeName") or "", "spec.driver": spec.get("driver") or ""}
+
+
+def _build_slice_row(obj: Object, now: float) -> list[Any]:
+    spec = obj.get("spec") or {}
+    pool = (spec.get("pool") or {}).get("name") or ""
+    return [name_of(obj), spec.get("nodeName") or "", spec.get("driver") or "", pool, format_object_age(obj, now)]
+
+
+RULES = (
+    Rules(
+        group=GROUP,
+        kind="ResourceClaim",
+        has_status=True,
+        default=_set_claim_defaults,
+        status=drop_deallocated,
+        check_new=claim_errors,
+        check_update=_validate_spec_unchanged,
+        check_status=status_errors,
+        columns=parse_columns("Name", "State", "Age"),
+        row=_build_claim_row,
+    ),
+    Rules(
+        group=GROUP,
+        kind="ResourceClaimTemplate",
+        default=_set_claim_template_defaults,
+        check=template_errors,
+        check_update=_validate_spec_unchanged,
+        columns=parse_columns("Name", "Age"),
+        row=build_name_age_row,
+    ),
+    Rules(
+        group=GROUP,
+        kind="DeviceClass",
+        namespaced=False,
+        default=_ensure_spec,
+        check=class_errors,
+        bumps_generation=spec_changed,
+        columns=parse_columns("Name", "Age"),
+        row=build_name_age_row,
+    ),
+    UpdateWarningRules(
+        group=GROUP,
+        kind="ResourceSlice",
+        default=_set_slice_defaults,
+        create=_drop_disabled_fields,
+        update=_prepare_slice_for_update,
+        warn=_collect_slice_warnings,
+        warn_update=lambda new, _old: _collect_slice_warnings(new),
+        namespaced=False,
+        bumps_generation=spec_changed,
+        index=("spec.nodeName",),
+        own_fields=_get_slice_selectable_fields,
+        check=slice_errors,
+        check_update=validate_slice_update,
+        columns=parse_columns("Name", "Node", "Driver", "Pool", "Age"),
+        row=_build_slice_row,
+    ),
+    Rules(
+        group=GROUP,
+        kind="DeviceTaintRule",
+        namespaced=False,
+        has_status=True,
+        bumps_generation=spec_changed,
+        update=_inherit_taint_time,
+        unconditional_update=False,
+        default=_ensure_spec,
+        check=taint_rule_errors,
+        columns=parse_columns("Name", "Key", "Value", "Effect", "TimeAdded", "Age"),
+        row=_build_taint_rule_row,
+    ),
+)

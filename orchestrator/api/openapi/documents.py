@@ -1,0 +1,152 @@
+"""The OpenAPI documents: version 3 (an index, and one document for each group and version) and version 2 (one for all).
+
+They are made from the served resources, including custom ones. Building one takes up to tens of milliseconds, so the
+caller should cache the bytes until a definition changes. kubectl reads them on every run to validate, explain and
+patch.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterable, Mapping
+from typing import Final
+
+import orjson
+
+from orchestrator.api.openapi.components import (
+    LIST_META,
+    OBJECT_META,
+    PATCH,
+    Dialect,
+    build_components,
+    build_custom_components,
+)
+from orchestrator.api.openapi.paths import (
+    DELETE_OPTIONS,
+    RESOURCE_LIST,
+    STATUS,
+    build_group_version_path,
+    build_resource_paths,
+    convert_path_to_v2,
+)
+from orchestrator.api.schema import Resource, Type, load_schema
+from orchestrator.apimachinery.encoded import Object
+
+GroupVersionKind = tuple[str, str, str]
+"""Group, version and kind."""
+CustomSchemas = Mapping[GroupVersionKind, Object | None]
+"""The openAPIV3Schema of each custom kind; None for a kind without one."""
+
+NO_CUSTOM: Final[CustomSchemas] = {}
+
+_META: Final = (STATUS, DELETE_OPTIONS, RESOURCE_LIST, OBJECT_META, LIST_META)
+
+
+def build_openapi_v3_index(
+    resources: Iterable[Resource], custom: Mapping[GroupVersionKind, Object | str | None] = NO_CUSTOM
+) -> Object:
+    """`/openapi/v3`: the index of documents. The hash in each URL changes with the document.
+
+    ``custom`` has the schemas of custom kinds, or hashes of them.
+    """
+    by_path: dict[str, list[Resource]] = {}
+    for resource in resources:
+        by_path.setdefault(resource.root.lstrip("/"), []).append(resource)
+    return {
+        "paths": {
+            path: {"serverRelativeURL": f"/openapi/v3/{path}?hash={compute_fingerprint(served, custom)}"}
+            for path, served in sorted(by_path.items())
+        }
+    }
+
+
+def compute_fingerprint(
+    resources: Iterable[Resource], custom: Mapping[GroupVersionKind, Object | str | None] = NO_CUSTOM
+) -> str:
+    """A hash of everything that determines the document of these resources."""
+    digest = hashlib.sha256(load_schema().kubernetes.encode())
+    for resource in sorted(resources, key=lambda resource: (resource.group, resource.version, resource.plural)):
+        digest.update(repr(resource).encode())
+        digest.update(
+            orjson.dumps(custom.get((resource.group, resource.version, resource.kind)), option=orjson.OPT_SORT_KEYS)
+        )
+    return digest.hexdigest()[:32].upper()
+
+
+def build_openapi_v3(path: str, resources: Iterable[Resource], custom: CustomSchemas = NO_CUSTOM) -> Object | None:
+    """`/openapi/v3/<path>` for a path like ``apis/apps/v1`` or ``api/v1``; None if there are no resources."""
+    served = [resource for resource in resources if resource.root == f"/{path}"]
+    if not served:
+        return None
+    path_items = build_group_version_path(f"/{path}", served[0].group, served[0].version)
+    for resource in served:
+        path_items |= build_resource_paths(resource, custom=_get_group_version_kind(resource) in custom)
+    for methods in path_items.values():
+        for method, operation in methods.items():
+            if method != "parameters" and not operation.get("parameters", True):
+                del operation["parameters"]  # Kubernetes leaves out empty lists
+    return {
+        "openapi": "3.0.0",
+        "info": _build_info(),
+        "paths": path_items,
+        "components": {"schemas": _build_schemas(served, custom, 3), "securitySchemes": _build_security_schemes()},
+    }
+
+
+def build_openapi_v2(resources: Iterable[Resource], custom: CustomSchemas = NO_CUSTOM) -> Object:
+    """`/openapi/v2`: all resources in one document."""
+    served = list(resources)
+    path_items: Object = {}
+    for root, resource in {resource.root: resource for resource in served}.items():
+        path_items |= build_group_version_path(root, resource.group, resource.version)
+    for resource in served:
+        path_items |= build_resource_paths(resource, custom=_get_group_version_kind(resource) in custom)
+    return {
+        "swagger": "2.0",
+        "info": _build_info(),
+        "paths": {path: convert_path_to_v2(path_items[path]) for path in sorted(path_items)},
+        "definitions": _build_schemas(served, custom, 2),
+        "securityDefinitions": _build_security_schemes(),
+        "security": [{"BearerToken": []}],
+    }
+
+
+def _get_group_version_kind(resource: Resource) -> tuple[str, str, str]:
+    return (resource.group, resource.version, resource.kind)
+
+
+def _build_schemas(served: list[Resource], custom: CustomSchemas, dialect: Dialect) -> Object:
+    roots: list[Type] = [load_schema().get_named_type(name) for name in _META]
+    custom_schemas: Object = {}
+    for resource in served:
+        if _get_group_version_kind(resource) in custom:
+            custom_schemas |= build_custom_components(resource, custom[_get_group_version_kind(resource)], dialect)
+        else:
+            roots += _list_resource_types(resource)
+        roots += _list_subresource_types(resource)
+    schemas = {**build_components(roots, dialect), PATCH: {"type": "object"}, **custom_schemas}
+    return {name: schemas[name] for name in sorted(schemas)}
+
+
+def _list_resource_types(resource: Resource) -> list[Type]:
+    api_schema = load_schema()
+    kinds = [resource.kind, resource.list_kind, "WatchEvent"]
+    present = [kind for kind in kinds if api_schema.has_type(resource.group, resource.version, kind)]
+    return [api_schema.type(resource.group, resource.version, kind) for kind in present]
+
+
+def _list_subresource_types(resource: Resource) -> list[Type]:
+    """The types of subresource bodies. Connection options are left out, since they are query parameters."""
+    api_schema = load_schema()
+    kinds = [
+        (subresource.group, subresource.version, subresource.kind) for subresource in resource.subresources.values()
+    ]
+    return [api_schema.type(*kind) for kind in kinds if api_schema.has_type(*kind) and not kind[2].endswith("Options")]
+
+
+def _build_info() -> Object:
+    return {"title": "Kubernetes", "version": f"v{load_schema().kubernetes}.0"}
+
+
+def _build_security_schemes() -> Object:
+    return {"BearerToken": {"type": "apiKey", "name": "authorization", "in": "header"}}

@@ -1,0 +1,64 @@
+"""Validation of the annotations of a pod that Kubernetes interprets."""
+
+from __future__ import annotations
+
+import re
+
+from orchestrator.api.pod.deprecations import APP_ARMOR, CONTAINER_SECCOMP, POD_SECCOMP
+from orchestrator.api.pod.local_paths import validate_descending_path
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid
+from orchestrator.apimachinery.quoting import quote
+
+_PATH = Path("metadata", "annotations")
+_MIRROR = "kubernetes.io/config.mirror"
+_COST = "controller.kubernetes.io/pod-deletion-cost"
+_LOCAL = "localhost/"
+_CONTAINER_LISTS = ("initContainers", "containers", "ephemeralContainers")
+_is_integer = re.compile(r"0|-0*[0-9]{1,10}|[1-9][0-9]{0,9}").fullmatch
+
+
+def validate_pod_annotations(annotations: Object, spec: Object) -> list[FieldError]:
+    errors: list[FieldError] = []
+    for key, value in annotations.items():
+        if key == _MIRROR and not spec.get("nodeName"):
+            errors.append(invalid(_PATH.key(key), value, "must set spec.nodeName if mirror pod annotation is set"))
+        elif key == _COST and not (_is_integer(value) and -(2**31) <= float(value) < 2**31):
+            errors.append(invalid(_PATH.key(key), value, "must be a 32bit integer"))
+        elif key == POD_SECCOMP or key.startswith(CONTAINER_SECCOMP):
+            errors.extend(_validate_seccomp_profile(value, Path(str(_PATH), key)))
+        elif key.startswith(APP_ARMOR):
+            errors.extend(_validate_app_armor_profile(key, value, spec))
+    return errors
+
+
+def validate_annotation_changes(new: Object, old: Object) -> list[FieldError]:
+    """Validates only the annotations that differ, so that a stored pod with an invalid one stays updatable."""
+    after, before = new["metadata"].get("annotations") or {}, old["metadata"].get("annotations") or {}
+    if after == before:
+        return []
+    errors: list[FieldError] = []
+    for key in before | after:
+        if after.get(key) != before.get(key) and (key == _MIRROR or key.startswith(APP_ARMOR)):
+            verb = "remove or update" if key in before else "add"
+            description = "mirror pod annotation" if key == _MIRROR else "AppArmor annotations"
+            errors.append(forbidden(_PATH.key(key), f"may not {verb} {description}"))
+    changed = {key: value for key, value in after.items() if value != before.get(key)}
+    return errors + validate_pod_annotations(changed, new.get("spec") or {})
+
+
+def _validate_seccomp_profile(profile: str, path: Path) -> list[FieldError]:
+    if profile.startswith(_LOCAL):
+        return validate_descending_path(profile.removeprefix(_LOCAL), path)
+    known = profile in ("runtime/default", "docker/default", "unconfined")
+    return [] if known else [invalid(path, profile, "must be a valid seccomp profile")]
+
+
+def _validate_app_armor_profile(key: str, profile: str, spec: Object) -> list[FieldError]:
+    errors: list[FieldError] = []
+    name = key.removeprefix(APP_ARMOR)
+    if not any(container.get("name") == name for group in _CONTAINER_LISTS for container in spec.get(group) or ()):
+        errors.append(invalid(_PATH.key(key), name, "container not found"))
+    if profile not in ("", "runtime/default", "unconfined") and not profile.startswith(_LOCAL):
+        errors.append(invalid(_PATH.key(key), profile, f"invalid AppArmor profile name: {quote(profile)}"))
+    return errors

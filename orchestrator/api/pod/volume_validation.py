@@ -1,0 +1,183 @@
+"""Validation of the volumes of a pod."""
+
+from __future__ import annotations
+
+from orchestrator.api.groups.core.persistent_sources import validate_inline_source
+from orchestrator.api.pod.claim_templates import check_ephemeral_template
+from orchestrator.api.pod.field_references import validate_field_reference, validate_resource_reference
+from orchestrator.api.pod.local_paths import validate_no_backsteps, validate_volume_file_path
+from orchestrator.api.pod.projected_validation import validate_projected
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.field import (
+    FieldError,
+    Path,
+    duplicate,
+    forbidden,
+    invalid,
+    not_supported,
+    required,
+    too_long,
+)
+from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain
+from orchestrator.apimachinery.quantity import QuantityError, compare_quantities
+
+MAX_MODE = 0o777
+_MODE_TEXT = "must be a number between 0 and 0777 (octal), both inclusive"
+_PLAIN = ("emptyDir", "projected")
+_PERSISTENT_SOURCES = frozenset(
+    (
+        *("gcePersistentDisk", "awsElasticBlockStore", "iscsi", "glusterfs", "flocker", "rbd", "cinder", "cephfs"),
+        *("quobyte", "fc", "flexVolume", "azureFile", "vsphereVolume", "photonPersistentDisk", "portworxVolume"),
+        *("azureDisk", "storageos", "scaleIO"),
+    )
+)
+"""The sources that have the same rules as in a PersistentVolume."""
+FILE_FIELDS = ("metadata.annotations", "metadata.labels", "metadata.name", "metadata.namespace", "metadata.uid")
+"""The pod fields that a file in a downward API volume can expose."""
+MAX_DRIVER = 63
+_PULL_POLICIES = ("Always", "IfNotPresent", "Never")
+SOURCES = (
+    *("emptyDir", "hostPath", "gitRepo", "gcePersistentDisk", "awsElasticBlockStore", "secret", "nfs", "iscsi"),
+    *("glusterfs", "flocker", "persistentVolumeClaim", "rbd", "cinder", "cephfs", "quobyte", "downwardAPI", "fc"),
+    *("flexVolume", "configMap", "azureFile", "vsphereVolume", "photonPersistentDisk", "portworxVolume", "azureDisk"),
+    *("storageos", "projected", "scaleIO", "csi", "ephemeral", "image"),
+)
+"""The volume sources in validation order. If a volume sets several, all but the first are refused."""
+_HOST_PATH_TYPES = (
+    "",
+    "BlockDevice",
+    "CharDevice",
+    "Directory",
+    "DirectoryOrCreate",
+    "File",
+    "FileOrCreate",
+    "Socket",
+)
+
+
+def validate_volumes(volumes: list[Object], path: Path) -> tuple[dict[str, Object], list[FieldError]]:
+    """Validates the volumes of a pod. Returns the valid volumes by name, and the errors in the others."""
+    valid_volumes: dict[str, Object] = {}
+    errors: list[FieldError] = []
+    for position, volume in enumerate(volumes):
+        name, volume_errors = volume.get("name") or "", _validate_volume_sources(volume, path.index(position))
+        if not name:
+            volume_errors.append(required(path.index(position).child("name")))
+        elif texts := check_dns_label(name):
+            volume_errors.extend(invalid(path.index(position).child("name"), name, text) for text in texts)
+        if name in valid_volumes:
+            volume_errors.append(duplicate(path.index(position).child("name"), name))
+        if volume_errors:
+            errors.extend(volume_errors)
+        else:
+            valid_volumes[name] = volume
+    return valid_volumes, errors
+
+
+def _validate_volume_sources(volume: Object, path: Path) -> list[FieldError]:
+    errors: list[FieldError] = []
+    sources = [key for key in volume if key != "name"]
+    if len(sources) != 1:
+        if not sources:
+            return [required(path, "must specify a volume type")]
+        sources = [key for key in SOURCES if key in volume]
+    if sources[0] in _PERSISTENT_SOURCES:
+        errors.extend(validate_inline_source(sources[0], volume[sources[0]], path))
+    elif sources[0] not in _PLAIN:
+        _validate_source(sources[0], volume[sources[0]], path.child(sources[0]), errors)
+    elif volume.get("emptyDir"):
+        _validate_empty_dir(volume["emptyDir"], path.child("emptyDir"), errors)
+    elif volume.get("projected"):
+        errors.extend(validate_projected(volume["projected"], path.child("projected")))
+    errors.extend(forbidden(path.child(key), "may not specify more than 1 volume type") for key in sources[1:])
+    return errors
+
+
+def _validate_empty_dir(source: Object, path: Path, errors: list[FieldError]) -> None:
+    size = source.get("sizeLimit")
+    try:
+        if size is not None and compare_quantities(size, "0") < 0:
+            errors.append(forbidden(path.child("sizeLimit"), "SizeLimit field must be a valid resource quantity"))
+    except QuantityError as error:
+        errors.append(invalid(path.child("sizeLimit"), size, str(error)))
+
+
+def _validate_source(kind: str, source: Object, path: Path, errors: list[FieldError]) -> None:
+    if kind in ("configMap", "secret", "downwardAPI"):
+        _validate_file_source(kind, source, path, errors)
+    elif kind == "hostPath":
+        _validate_host_path(source, path, errors)
+    elif kind == "persistentVolumeClaim":
+        if not source.get("claimName"):
+            errors.append(required(path.child("claimName")))
+    elif kind == "nfs":
+        errors.extend(required(path.child(key)) for key in ("server", "path") if not source.get(key))
+        if source.get("path") and not source["path"].startswith("/"):
+            errors.append(invalid(path.child("path"), source["path"], "must be an absolute path"))
+    elif kind == "csi":
+        driver, place = source.get("driver") or "", path.child("driver")
+        if not driver:
+            errors.append(required(place))
+        if len(driver) > MAX_DRIVER:
+            errors.append(too_long(place, MAX_DRIVER))
+        errors.extend(invalid(place, driver, text) for text in check_dns_subdomain(driver.lower()) if driver)
+    elif kind == "image":
+        if not source.get("reference"):
+            errors.append(required(path.child("reference")))
+        if source.get("pullPolicy") not in _PULL_POLICIES:
+            errors.append(not_supported(path.child("pullPolicy"), source.get("pullPolicy"), _PULL_POLICIES))
+    elif kind == "ephemeral":
+        template, place = source.get("volumeClaimTemplate"), path.child("volumeClaimTemplate")
+        errors.extend(check_ephemeral_template(template, place) if template else [required(place)])
+
+
+def _validate_file_source(kind: str, source: Object, path: Path, errors: list[FieldError]) -> None:
+    if kind == "configMap" and not source.get("name"):
+        errors.append(required(path.child("name")))
+    if kind == "secret" and not source.get("secretName"):
+        errors.append(required(path.child("secretName")))
+    mode = source.get("defaultMode")
+    if mode is not None and not 0 <= mode <= MAX_MODE:
+        errors.append(invalid(path.child("defaultMode"), mode, _MODE_TEXT))
+    for position, item in enumerate(source.get("items") or ()):
+        if kind == "downwardAPI":
+            errors.extend(validate_downward_api_file(item, path))
+            continue
+        place = path.child("items").index(position)
+        if not item.get("key"):
+            errors.append(required(place.child("key")))
+        errors.extend(_validate_path_and_mode(item, place))
+
+
+def _validate_path_and_mode(item: Object, path: Path) -> list[FieldError]:
+    target, mode = item.get("path") or "", item.get("mode")
+    errors = validate_volume_file_path(target, path.child("path")) if target else [required(path.child("path"))]
+    if mode is not None and not 0 <= mode <= MAX_MODE:
+        errors.append(invalid(path.child("mode"), mode, _MODE_TEXT))
+    return errors
+
+
+def validate_downward_api_file(item: Object, path: Path) -> list[FieldError]:
+    """Validates a file of the downward API. As upstream, its errors have the path of the volume."""
+    errors = _validate_path_and_mode(item, path)
+    field, resource = item.get("fieldRef"), item.get("resourceFieldRef")
+    if field is not None:
+        errors.extend(validate_field_reference(field, path.child("fieldRef"), FILE_FIELDS))
+        if resource is not None:
+            text = "fieldRef and resourceFieldRef can not be specified simultaneously"
+            errors.append(invalid(path, "resource", text))
+    elif resource is not None:
+        errors.extend(validate_resource_reference(resource, path.child("resourceFieldRef"), in_volume=True))
+    else:
+        errors.append(required(path, "one of fieldRef and resourceFieldRef is required"))
+    return errors
+
+
+def _validate_host_path(source: Object, path: Path, errors: list[FieldError]) -> None:
+    target = source.get("path")
+    if not target:
+        errors.append(required(path.child("path")))
+        return
+    errors.extend(validate_no_backsteps(target, path.child("path")))
+    if source.get("type", "") not in _HOST_PATH_TYPES:
+        errors.append(not_supported(path.child("type"), source["type"], _HOST_PATH_TYPES))

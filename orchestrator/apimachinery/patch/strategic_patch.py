@@ -1,0 +1,235 @@
+"""Strategic merge patch: a merge patch that merges lists by key, as declared by their type.
+
+Directives: ``$patch`` (delete, replace, merge) in a map or a list element, ``$retainKeys``,
+``$deleteFromPrimitiveList/<field>``, ``$setElementOrder/<field>``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.patch.json_patch import PatchError
+from orchestrator.apimachinery.shapes import OMIT_EMPTY, Shape
+
+DIRECTIVE = "$patch"
+RETAIN_KEYS = "$retainKeys"
+DELETE_PREFIX = "$deleteFromPrimitiveList/"
+ORDER_PREFIX = "$setElementOrder/"
+
+
+def apply(doc: Object, patch: Object, type: Shape) -> Object:
+    """The patched document. Changes neither argument. Raises ``PatchError``."""
+    return _merge_map(doc, patch, type)
+
+
+def _merge_map(original: Object, patch: Object, type: Shape | None) -> Object:
+    directive = patch.get(DIRECTIVE)
+    if directive is not None:
+        if directive == "replace":
+            replaced: Object = _strip_directives({key: value for key, value in patch.items() if key != DIRECTIVE})
+            return replaced
+        if directive == "delete":
+            return {}
+        if directive != "merge":
+            raise PatchError(f"unknown patch type: {directive} in map: {format_go_value(patch)}")
+    result = _apply_retain_keys(original, patch)
+    orders = {key[len(ORDER_PREFIX) :]: value for key, value in patch.items() if key.startswith(ORDER_PREFIX)}
+    for key, value in patch.items():
+        if key in (DIRECTIVE, RETAIN_KEYS) or key.startswith(ORDER_PREFIX):
+            continue
+        if key.startswith(DELETE_PREFIX):
+            _delete_primitives(result, key[len(DELETE_PREFIX) :], value)
+        else:
+            _merge_field(result, key, value, type, orders.pop(key, None))
+    for key, order in orders.items():
+        _apply_element_order(result, key, order, type)
+    return result
+
+
+def _apply_retain_keys(original: Object, patch: Object) -> Object:
+    """A copy of ``original``. If the patch has a ``$retainKeys`` directive, the copy has only the listed keys."""
+    keep = patch.get(RETAIN_KEYS)
+    if keep is None:
+        return dict(original)
+    if not isinstance(keep, list):
+        raise PatchError("invalid patch format of retainKeys")
+    stray = [key for key, value in patch.items() if not key.startswith("$") and value is not None and key not in keep]
+    if stray:
+        raise PatchError("invalid patch format of retainKeys")
+    return {key: value for key, value in original.items() if key in keep}
+
+
+def _get_field_type(type: Shape | None, key: str) -> Shape | None:
+    if type is None:
+        return None
+    field = type.fields.get(key)
+    if field is not None:
+        return field.type
+    return type.items if type.kind == "map" else None
+
+
+def _merge_field(result: Object, key: str, value: Any, type: Shape | None, order: list[Any] | None) -> None:
+    if value is None:
+        result.pop(key, None)
+        return
+    existing = result.get(key)
+    field_type = _get_field_type(type, key)
+    if isinstance(existing, dict) and isinstance(value, dict):
+        if field_type is not None and "replace" in field_type.strategies:
+            result[key] = _strip_directives(value)
+        else:
+            result[key] = _merge_map(existing, value, field_type)
+    elif isinstance(value, list) and (isinstance(existing, list) or order is not None):
+        result[key] = _merge_list(existing if isinstance(existing, list) else [], value, field_type, order)
+    else:
+        result[key] = _strip_directives(value)
+
+
+def _merge_list(original: list[Any], patch: list[Any], type: Shape | None, order: list[Any] | None) -> list[Any]:
+    if type is None or "merge" not in type.strategies:
+        return [item if not isinstance(item, dict) else _strip_directives(item) for item in patch]
+    if not any(isinstance(item, dict) for item in (*patch, *original)):
+        merged = list({_make_hashable(item): item for item in reversed([*original, *patch])}.values())[::-1]
+        return _order_elements(merged, patch if order is None else order, original, _make_hashable)
+    key = type.merge_key
+    if not key:
+        raise PatchError("cannot merge lists of maps without a merge key")
+    replaced, rest, patch = _apply_element_directives(original, patch, key)
+    if replaced:
+        return [_strip_directives(item) for item in patch]
+    _require_merge_keys(rest, key, type.items)
+    merged = _merge_elements(rest, patch, key, type.items)
+    return _order_elements(
+        merged, patch if order is None else order, original, lambda item: _make_hashable(item.get(key))
+    )
+
+
+def _apply_element_directives(original: list[Any], patch: list[Any], key: str) -> tuple[bool, list[Any], list[Any]]:
+    """Process ``$patch`` directives in list elements.
+
+    Returns whether to replace the list, the original without deleted elements, and the patch without directives.
+    """
+    rest, items, replaced = original, [], False
+    for item in patch:
+        if not isinstance(item, dict):
+            lists = f"[{format_go_value(original)} {format_go_value(patch)}]"
+            raise PatchError(f"list element types are not identical: {lists}")
+        directive = item.get(DIRECTIVE)
+        if directive is None:
+            items.append(item)
+        elif directive == "replace":
+            replaced = True
+        elif directive == "delete":
+            deleted_key = _get_merge_key(item, key)
+            rest = [existing for existing in rest if key not in existing or existing[key] != deleted_key]
+        elif directive == "merge":
+            raise PatchError("merging not yet supported")
+        else:
+            raise PatchError(f"unknown patch type: {directive} in map: {format_go_value(item)}")
+    return replaced, rest, items
+
+
+def _get_merge_key(item: Object, key: str) -> Any:
+    if key not in item:
+        raise PatchError(f"map: {format_go_value(item)} does not contain declared merge key: {key}")
+    return item[key]
+
+
+def _require_merge_keys(original: list[Any], key: str, type: Shape | None) -> None:
+    """Checks that each stored element has its merge key, and raises ``PatchError`` otherwise. A key that Go writes even
+    when empty is never missing."""
+    field = type.fields.get(key) if type is not None else None
+    if field is not None and field.flags & OMIT_EMPTY:
+        for item in original:
+            _get_merge_key(item, key)
+
+
+def _merge_elements(original: list[Any], patch: list[Any], key: str, type: Shape | None) -> list[Any]:
+    merged = list(original)
+    for item in patch:
+        merge_key = _get_merge_key(item, key)
+        for position, existing in enumerate(merged):
+            if key in existing and existing[key] == merge_key:
+                merged[position] = _merge_map(existing, item, type)
+                break
+        else:
+            merged.append(_strip_directives(item))
+    return merged
+
+
+def _order_elements(merged: list[Any], order: list[Any], live: list[Any], key_of: Callable[[Any], Any]) -> list[Any]:
+    """Sort merged elements: those in ``order`` in that order, the others between them by their position in ``live``."""
+    order_keys = [key_of(item) for item in order]
+    rank = {key: position for position, key in reversed(list(enumerate(order_keys)))}
+    live_positions = {key_of(item): position for position, item in reversed(list(enumerate(live)))}
+    ordered = sorted((item for item in merged if key_of(item) in rank), key=lambda item: rank[key_of(item)])
+    others = sorted(
+        (item for item in merged if key_of(item) not in rank),
+        key=lambda item: live_positions.get(key_of(item), len(live_positions)),
+    )
+    result: list[Any] = []
+    other_index = ordered_index = 0
+    while other_index < len(others) and ordered_index < len(ordered):
+        first, second = (
+            live_positions.get(key_of(others[other_index])),
+            live_positions.get(key_of(ordered[ordered_index])),
+        )
+        if first is not None and second is not None and first < second:
+            result.append(others[other_index])
+            other_index += 1
+        else:
+            result.append(ordered[ordered_index])
+            ordered_index += 1
+    return [*result, *others[other_index:], *ordered[ordered_index:]]
+
+
+def _make_hashable(key: Any) -> Any:
+    """A hashable form of a merge key: a list or map becomes text. Such keys are invalid, and are refused later."""
+    return format_go_value(key) if isinstance(key, (list, dict)) else key
+
+
+def _apply_element_order(result: Object, key: str, order: Any, type: Shape | None) -> None:
+    """Apply ``$setElementOrder`` to a list that the patch does not change otherwise."""
+    existing = result.get(key)
+    field_type = _get_field_type(type, key)
+    if not isinstance(existing, list) or not isinstance(order, list) or field_type is None:
+        return
+    merge_key = field_type.merge_key
+    if merge_key:
+        result[key] = _order_elements(existing, order, existing, lambda item: _make_hashable(item.get(merge_key)))
+    else:
+        result[key] = _order_elements(existing, order, existing, _make_hashable)
+
+
+def _delete_primitives(result: Object, key: str, values: Any) -> None:
+    if not isinstance(values, list):
+        raise PatchError("invalid patch format of primitive list")
+    existing = result.get(key)
+    if isinstance(existing, list):
+        result[key] = [item for item in existing if item not in values]
+
+
+def _strip_directives(value: Any) -> Any:
+    """A value of the patch without directives and nulls, for a field that is new or replaced."""
+    if isinstance(value, dict):
+        if value.get(DIRECTIVE) == "delete":
+            return {}
+        return {
+            key: _strip_directives(item) for key, item in value.items() if item is not None and not key.startswith("$")
+        }
+    if isinstance(value, list):
+        return [_strip_directives(item) for item in value if not (isinstance(item, dict) and DIRECTIVE in item)]
+    return value
+
+
+def format_go_value(value: Any) -> str:
+    """Format a value like Go's ``%v``: ``map[a:1 b:[x y]]``."""
+    if isinstance(value, dict):
+        return f"map[{' '.join(f'{key}:{format_go_value(value[key])}' for key in sorted(value))}]"
+    if isinstance(value, list):
+        return f"[{' '.join(map(format_go_value, value))}]"
+    if value is None:
+        return "<nil>"
+    return str(value).lower() if isinstance(value, bool) else str(value)

@@ -1,0 +1,152 @@
+"""Authentication by client certificate or service account token, anonymous access, and groups for impersonation."""
+
+from __future__ import annotations
+
+import ssl
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Protocol
+
+from actors import Clock
+from orchestrator.apiserver.authentication.tokens import InvalidToken, TokenClaims, TokenSigner
+from orchestrator.apiserver.keys import object_key
+from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.client.protocol import Identity
+
+ANONYMOUS = Identity("system:anonymous", ("system:unauthenticated",))
+AUTHENTICATED = "system:authenticated"
+NODES = "system:nodes"
+ACCOUNTS = "system:serviceaccounts"
+ACCOUNT_USER = "system:serviceaccount:"
+
+
+class Unauthenticated(Exception):
+    """The credentials are invalid. The message appears only in a TokenReview; other callers just get 401."""
+
+
+def certificate_identity(subject: Mapping[str, Any]) -> Identity | None:
+    """The identity in a verified client certificate: CN is the user, O the groups.
+
+    ``subject`` is the result of ``ssl.SSLObject.getpeercert``.
+    """
+    user, groups = "", []
+    for relative in subject.get("subject") or ():
+        for name, value in relative:
+            if name == "commonName":
+                user = value
+            elif name == "organizationName":
+                groups.append(value)
+    if not user:
+        return None
+    since = ssl.cert_time_to_seconds(subject["notBefore"]) if NODES in groups and "notBefore" in subject else 0.0
+    return Identity(user, (*groups, AUTHENTICATED), since=since)
+
+
+def account_identity(claims: TokenClaims) -> Identity:
+    groups = (ACCOUNTS, f"{ACCOUNTS}:{claims.namespace}", AUTHENTICATED)
+    extra = {"authentication.kubernetes.io/credential-id": [f"JTI={claims.id}"]}
+    for key, value in (
+        ("pod-name", claims.pod),
+        ("pod-uid", claims.pod_uid),
+        ("node-name", claims.node),
+        ("node-uid", claims.node_uid),
+    ):
+        if value:
+            extra[f"authentication.kubernetes.io/{key}"] = [value]
+    return Identity(f"{ACCOUNT_USER}{claims.namespace}:{claims.account}", groups, claims.account_uid, extra)
+
+
+TokenIdentity = tuple[Identity, tuple[str, ...]]
+"""The identity behind a token, and the audiences it is good for."""
+
+
+class TokenReader(Protocol):
+    """Reads one kind of bearer tokens, which are good for the audiences of the API server."""
+
+    async def authenticate(self, token: str) -> Identity | None:
+        """The user of a token; None if the token is of another kind. Raises ``Unauthenticated``."""
+
+
+class TokenAuthenticator:
+    """Reads service account tokens, and passes all other tokens to ``others``, which may be replaced.
+
+    ``tokens`` None: there is no key, and every service account token is refused. ``audiences`` are those of the API
+    server.
+    """
+
+    def __init__(
+        self,
+        tokens: TokenSigner | None,
+        storage: StoreClient,
+        clock: Clock,
+        others: Sequence[TokenReader] = (),
+        audiences: Sequence[str] = (),
+    ) -> None:
+        self._tokens = tokens
+        self._storage = storage
+        self._clock = clock
+        self.others = tuple(others)
+        self._audiences = frozenset(audiences)
+
+    async def authenticate(self, token: str, audiences: Sequence[str]) -> TokenIdentity:
+        """Returns the identity behind a bearer token, and those of ``audiences`` for which the token is valid. Raises
+        ``Unauthenticated``."""
+        try:
+            return await self._authenticate_service_account(token, audiences)
+        except Unauthenticated as error:
+            last_error = error
+        server_audiences = tuple(audience for audience in audiences if audience in self._audiences)
+        for reader in self.others if server_audiences else ():
+            try:
+                identity = await reader.authenticate(token)
+            except Unauthenticated as error:
+                last_error = error
+            else:
+                if identity is not None:
+                    return identity, server_audiences
+        raise last_error
+
+    async def _authenticate_service_account(self, token: str, audiences: Sequence[str]) -> TokenIdentity:
+        if self._tokens is None:
+            raise Unauthenticated("this server reads no tokens")
+        try:
+            claims = self._tokens.read(token, self._clock.time())
+        except InvalidToken as error:
+            is_jwt = token.count(".") == 2
+            raise Unauthenticated(f"[invalid bearer token, {error}]" if is_jwt else "invalid bearer token") from error
+        valid_audiences = tuple(audience for audience in audiences if audience in claims.audiences)
+        if not valid_audiences:
+            raise Unauthenticated(
+                f'[invalid bearer token, token audiences ["{" ".join(claims.audiences)}"] is invalid for the target '
+                f'audiences ["{" ".join(audiences)}"]]'
+            )
+        await self._check_bound_objects(claims)
+        return account_identity(claims), valid_audiences
+
+    async def _check_bound_objects(self, claims: TokenClaims) -> None:
+        """Check that the objects to which the token is bound still exist with the same uid. Raises
+        ``Unauthenticated``."""
+        namespace = claims.namespace
+        bound = [(object_key("", "serviceaccounts", namespace, claims.account), claims.account_uid)]
+        if claims.pod:
+            # The node of the pod is for information. Only a token without a pod is bound to its node.
+            bound.append((object_key("", "pods", namespace, claims.pod), claims.pod_uid))
+        elif claims.node:
+            bound.append((object_key("", "nodes", "", claims.node), claims.node_uid))
+        if claims.secret:
+            bound.append((object_key("", "secrets", namespace, claims.secret), claims.secret_uid))
+        reply = await self._storage.get([key for key, _ in bound])
+        for (key, uid), value in zip(bound, reply.values, strict=True):
+            if value is None or encoded_of(value).decode_metadata().get("uid") != uid:
+                reason = f"service account token has been invalidated: {key} is gone"
+                raise Unauthenticated(f"[invalid bearer token, {reason}]")
+
+
+def impersonated_groups(user: str, groups: Iterable[str]) -> tuple[str, ...]:
+    """The groups of an impersonated user. A service account gets its default groups if none are given."""
+    user_groups = tuple(groups)
+    if user.startswith(ACCOUNT_USER) and not user_groups:
+        namespace = user.removeprefix(ACCOUNT_USER).partition(":")[0]
+        user_groups = (ACCOUNTS, f"{ACCOUNTS}:{namespace}")
+    if user == ANONYMOUS.user:
+        return user_groups or ANONYMOUS.groups
+    return user_groups if AUTHENTICATED in user_groups else (*user_groups, AUTHENTICATED)

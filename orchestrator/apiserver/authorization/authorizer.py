@@ -1,0 +1,204 @@
+"""Whether a user may do something: the node authorizer, then RBAC."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.field_selectors import parse_field_selector
+from orchestrator.apimachinery.quoting import quote
+from orchestrator.apimachinery.selectors import SelectorError
+from orchestrator.apiserver.authorization.nodes.feed import NodeRelationsWatcher
+from orchestrator.apiserver.authorization.nodes.rules import any_node_may, authorize_node_request
+from orchestrator.apiserver.authorization.rbac import SUPERUSERS, RbacAuthorizer, RequestAttributes, strip_object_name
+from orchestrator.apiserver.call import Call
+from orchestrator.client.nodes.joining import NODE_REMOVED_MESSAGE
+from orchestrator.client.protocol import Identity, Request, Target, Verb
+
+if TYPE_CHECKING:
+    from orchestrator.apiserver.authorization.chain import AuthorizerChain
+
+NODES = "system:nodes"
+NODE_USER = "system:node:"
+
+OWNED_BY_NODES = frozenset(("nodes", "leases", "csinodes"))
+"""Resources of which a node writes only its own object."""
+COLLECTIONS = (Verb.LIST, Verb.WATCH, Verb.DELETECOLLECTION)
+
+
+class Authorizer:
+    """Authorizes requests; if ``enabled`` is false, it allows everything.
+
+    ``feed`` knows which objects the pods of a node need. Without it, nodes that connect over HTTPS are denied those
+    objects.
+    """
+
+    def __init__(self, rbac: RbacAuthorizer, *, enabled: bool, feed: NodeRelationsWatcher | None = None) -> None:
+        self.rbac = rbac
+        self.enabled = enabled
+        self._feed = feed
+        self.chain: AuthorizerChain | None = None
+        """The configured authorizers for callers over HTTPS; None means the node authorizer and RBAC."""
+
+    def allows(self, identity: Identity, attributes: RequestAttributes) -> str | None:
+        """The reason why the request is allowed, or None. If ``needs_prepare(identity)`` is true, call ``prepare``
+        first."""
+        if not self.enabled:
+            return ""
+        if self._is_removed_node(identity):
+            return None
+        if self.chain is not None and identity.remote:
+            opinion = self.chain.decide(identity, attributes)
+            return opinion.reason if opinion.allowed else None
+        if NODES in identity.groups and self.node_allows(identity, attributes) is not None:
+            return ""
+        return self.rbac.allows(identity, attributes)
+
+    def _is_removed_node(self, identity: Identity) -> bool:
+        """Whether ``identity`` is a node that somebody has deleted. Neither RBAC nor a webhook allows it anything
+        then."""
+        node = node_name_of(identity) if identity.remote and self._feed is not None else ""
+        return bool(node) and self._feed is not None and self._feed.relations.is_removed(node, identity.since)
+
+    def node_allows(self, identity: Identity, attributes: RequestAttributes) -> str | None:
+        """The decision of the node authorizer."""
+        return "" if node_name_of(identity) and self._get_node_denial_reason(identity, attributes) is None else None
+
+    def _get_node_denial_reason(self, identity: Identity, attributes: RequestAttributes) -> str | None:
+        """The reason why the node authorizer does not allow a node's request, or None."""
+        if not identity.remote:
+            return None if trusted_node_may(identity, attributes) else ""
+        return (
+            ""
+            if self._feed is None
+            else authorize_node_request(self._feed.relations, node_name_of(identity), attributes)
+        )
+
+    def needs_prepare(self, identity: Identity) -> bool:
+        """Whether decisions about ``identity`` need data that has to be fetched first."""
+        if not identity.remote or not self.enabled:
+            return False
+        return (self.chain is not None and self.chain.has_webhook) or (
+            self._feed is not None and bool(node_name_of(identity))
+        )
+
+    async def prepare(self, identity: Identity, requests: Sequence[RequestAttributes]) -> None:
+        """Fetch what ``allows`` needs to decide about these requests of ``identity``."""
+        if self._feed is not None and (node := node_name_of(identity)):
+            await self._feed.prepare(node, requests)
+        if self.chain is not None:
+            await self.chain.prepare(identity, requests)
+
+    async def decide(self, identity: Identity, attributes: RequestAttributes) -> str | None:
+        """Like ``allows``, but calls ``prepare`` first if necessary."""
+        if self.needs_prepare(identity):
+            await self.prepare(identity, [attributes])
+        return self.allows(identity, attributes)
+
+    async def require_allowed(self, identity: Identity, attributes: RequestAttributes) -> None:
+        """Authorizes a request, after fetching the data that the decision needs. Raises Forbidden if it is denied."""
+        if await self.decide(identity, attributes) is None:
+            raise self.build_forbidden_error(identity, attributes)
+
+    def authorize_call(self, call: Call) -> None:
+        """Authorizes the request of a call without fetching any data. Raises Forbidden if it is denied."""
+        attributes = attributes_of(call.request)
+        if self.allows(call.identity, attributes) is None:
+            raise self.build_forbidden_error(call.identity, attributes)
+
+    def build_forbidden_error(self, identity: Identity, attributes: RequestAttributes) -> errors.StatusError:
+        """The Forbidden error for a request that ``allows`` refused."""
+        return errors.forbidden(
+            attributes.group, attributes.resource, attributes.name, self.format_denial(identity, attributes)
+        )
+
+    def format_denial(self, identity: Identity, attributes: RequestAttributes) -> str:
+        """Kubernetes' message for a forbidden request, with the reason from the node authorizer or a webhook."""
+        reason = self.get_denial_reason(identity, attributes)
+        return format_forbidden_message(identity, attributes) + (f": {reason}" if reason else "")
+
+    def get_denial_reason(self, identity: Identity, attributes: RequestAttributes) -> str:
+        """What the node authorizer or a webhook says about a refused request; "" if they say nothing."""
+        if self._is_removed_node(identity):
+            return f"node {quote(node_name_of(identity))} {NODE_REMOVED_MESSAGE}: it can join again with a new token"
+        reasons = [self._get_node_denial_reason(identity, attributes) or ""] if node_name_of(identity) else []
+        if self.chain is not None and identity.remote:
+            reasons.append(self.chain.decide(identity, attributes).reason)
+        return "\n".join(filter(None, reasons))
+
+    def allows_any_name(self, identity: Identity, request: Request) -> bool:
+        """Whether ``identity`` may do this to every object of the target's kind and namespace.
+
+        False: each name has to be authorized by itself.
+        """
+        target = request.target
+        if target.resource == "namespaces" or self.needs_prepare(identity):
+            return False
+        if NODES in identity.groups and (identity.remote or target.resource in OWNED_BY_NODES):
+            return False
+        return self.allows(identity, strip_object_name(attributes_of_target(request.verb, target))) is not None
+
+    def may_grant_anything(self, identity: Identity) -> bool:
+        """Whether ``identity`` may grant any permission."""
+        return not self.enabled or SUPERUSERS in identity.groups
+
+
+def node_name_of(identity: Identity) -> str:
+    """The name of the node whose kubelet ``identity`` is; "" for anybody else."""
+    return (
+        identity.user.removeprefix(NODE_USER)
+        if NODES in identity.groups and identity.user.startswith(NODE_USER)
+        else ""
+    )
+
+
+def is_restricted(identity: Identity) -> bool:
+    """Whether NodeRestriction applies: to kubelets that connect over HTTPS."""
+    return identity.remote and NODES in identity.groups
+
+
+def attributes_of(request: Request) -> RequestAttributes:
+    attributes = attributes_of_target(request.verb, request.target)
+    text = request.options.field_selector
+    return add_field_selector(attributes, text) if text and request.verb in COLLECTIONS else attributes
+
+
+def attributes_of_target(verb: str, target: Target) -> RequestAttributes:
+    namespace = target.name if target.resource == "namespaces" and not target.group else target.namespace
+    return RequestAttributes(
+        verb, target.group, target.version, target.resource, target.subresource, namespace, target.name
+    )
+
+
+def add_field_selector(attributes: RequestAttributes, text: str) -> RequestAttributes:
+    """Adds the field selector ``text`` to ``attributes``. A list or watch that selects one name is authorized by that
+    name."""
+    try:
+        exact = parse_field_selector(text).exact_matches()
+    except SelectorError:  # the verb's handler reports the invalid selector later
+        return attributes
+    change = partial(msgspec.structs.replace, attributes, fields=tuple(exact.items()))
+    name = exact.get("metadata.name", "")
+    return change(name=name) if name and not attributes.name and attributes.verb in ("list", "watch") else change()
+
+
+def trusted_node_may(identity: Identity, attributes: RequestAttributes) -> bool:
+    """The permissions of Podium's own nodes: those of every node, without writes to another node's Node, Lease or
+    CSINode."""
+    own = attributes.resource not in OWNED_BY_NODES or attributes.verb in ("get", "list", "watch")
+    if not own and attributes.name and attributes.name != identity.user.removeprefix(NODE_USER):
+        return False
+    return any_node_may(attributes.verb, attributes.group, attributes.resource, attributes.subresource)
+
+
+def format_forbidden_message(identity: Identity, attributes: RequestAttributes) -> str:
+    """As Kubernetes says it: User "u" cannot list resource "pods" in API group "" in the namespace "n"."""
+    if attributes.path:
+        return f"User {quote(identity.user)} cannot {attributes.verb} path {quote(attributes.path)}"
+    scope = f"in the namespace {quote(attributes.namespace)}" if attributes.namespace else "at the cluster scope"
+    resource_text = f"resource {quote(attributes.full_resource)} in API group {quote(attributes.group)}"
+    return f"User {quote(identity.user)} cannot {attributes.verb} {resource_text} {scope}"

@@ -1,0 +1,143 @@
+"""One HTTPS request as the audit log sees it. Exists only where the server keeps such a log."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Awaitable, Mapping
+from contextvars import ContextVar
+from urllib.parse import unquote
+
+import msgspec
+import orjson
+from aiohttp import web
+
+from actors import Ref
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apiserver.audit.stages import COMPLETE, RECEIVED, STARTED
+from orchestrator.apiserver.authorization.authorizer import attributes_of
+from orchestrator.apiserver.frontend_messages import ReportAuditStage, ServerRequest
+from orchestrator.apiserver.http.encoding.negotiation import JSON
+from orchestrator.apiserver.http.paths import parse_resource_path
+from orchestrator.client.protocol import ApiRequest, Identity, Request, RequestOrigin, Target, Verb
+from orchestrator.http.headers import upgrade_protocol
+
+CURRENT: ContextVar[RequestAuditState | None] = ContextVar("visit", default=None)
+"""The audit state of the request that the running task handles."""
+OK = 200
+UNAUTHORIZED = 401
+CLIENT_GONE = 499
+"""The status code after the client has disconnected; it is never sent."""
+
+
+class RequestAuditState:
+    """The audit state of one request. The API server's actor records the requests that it answers itself. The HTTP
+    server reports the start and the end of all other requests."""
+
+    def __init__(self, request: web.BaseRequest, audit_id: str, now: float) -> None:
+        agent, uri = request.headers.get("User-Agent", ""), str(request.rel_url)
+        self.origin = RequestOrigin(audit_id, uri, source_addresses(request), agent, None, now)
+        self.identity: Identity | None = None
+        self.path = request.path
+        parsed_path = parse_resource_path(unquote(request.path))
+        self.target: Target | None = None if parsed_path is None else parsed_path.target
+        self.verb = "get" if request.method == "HEAD" else request.method.lower()
+        if parsed_path is not None:
+            watches = parsed_path.watch or request.query.get("watch") in ("1", "true")
+            self.verb = resource_verb(self.verb, named=bool(parsed_path.target.name), watches=watches)
+        self.code = 0
+        """The status code that was sent to the client; 0 before the response begins."""
+        self.received = False
+        """Whether the request's first audit event has been written."""
+        self.recorded = False
+        """Whether the API server's actor, not the HTTP server, writes the request's last audit event."""
+
+    def report_stage(self, api: Ref[ServerRequest], stage: str, code: int = 0, status: Object | None = None) -> None:
+        path = "" if self.target is not None else self.path
+        api.tell_nowait(ReportAuditStage(self.origin, self.identity, self.verb, self.target, path, stage, code, status))
+
+    def report_received(self, api: Ref[ServerRequest]) -> None:
+        """Record that the request arrived. The API server's actor does not handle it, so it cannot record it itself."""
+        self.received = True
+        self.report_stage(api, RECEIVED)
+
+    def build_api_request(self, identity: Identity, request: Request) -> ApiRequest:
+        """The message for the API server, which audits the request. The HTTP server reports only the end of a watch."""
+        self.received, self.recorded = True, request.verb != Verb.WATCH
+        self.target = msgspec.structs.replace(request.target, name=attributes_of(request).name)
+        return ApiRequest(identity, request, origin=self.origin)
+
+    def report_started(self, api: Ref[ServerRequest], code: int) -> None:
+        """Record that a streaming response to the caller begins."""
+        self.code = code
+        self.report_stage(api, STARTED, code)
+
+    def report_complete(self, api: Ref[ServerRequest], code: int, status: Object | None) -> None:
+        if self.recorded:
+            return
+        if code == UNAUTHORIZED and self.identity is None:
+            self.report_stage(api, STARTED, code, status)
+            return
+        if not self.received:
+            self.report_received(api)
+        if code == CLIENT_GONE and self.verb == Verb.WATCH:  # a disconnect is the normal end of a watch
+            code = OK
+        self.report_stage(api, COMPLETE, self.code or code, status)
+
+
+async def await_and_audit(
+    audit_state: RequestAuditState, api: Ref[ServerRequest], pending_response: Awaitable[web.StreamResponse]
+) -> web.StreamResponse:
+    """Await the response and record the end of the request in the audit log, also if it fails or is cancelled."""
+    CURRENT.set(audit_state)
+    code, status = CLIENT_GONE, None
+    try:
+        response = await pending_response
+        code = response.status
+        if code >= 400 and isinstance(response, web.Response) and isinstance(response.body, bytes):
+            status = orjson.loads(response.body) if response.content_type == JSON else None
+    finally:
+        audit_state.report_complete(api, code, status)
+    return response
+
+
+def audit_request_received(api: Ref[ServerRequest]) -> None:
+    """Record that a request arrived which the server does not answer itself."""
+    if (audit_state := CURRENT.get()) is not None:
+        audit_state.report_received(api)
+
+
+def audit_response_started(api: Ref[ServerRequest], headers: Mapping[str, str]) -> None:
+    """Record the start of a streaming response that the API server's actor does not send itself."""
+    if (audit_state := CURRENT.get()) is not None:
+        audit_state.report_started(api, 101 if upgrade_protocol(headers) else OK)
+
+
+def resource_verb(method: str, *, named: bool, watches: bool) -> str:
+    """The verb of a request for a resource, whether or not the resource has it."""
+    if method == "get":
+        return "watch" if watches else "get" if named else "list"
+    if method == "delete":
+        return "delete" if named else "deletecollection"
+    return {"post": "create", "put": "update"}.get(method, method)
+
+
+def source_addresses(request: web.BaseRequest) -> tuple[str, ...]:
+    """The addresses in the proxy headers, then the peer address of the connection. The client can forge all but the
+    last."""
+    headers = request.headers
+    forwarded = [part.strip() for part in headers.get("X-Forwarded-For", "").split(",")]
+    if (real := headers.get("X-Real-Ip", "").strip()) not in forwarded:
+        forwarded.append(real)
+    addresses = [text for text in forwarded if _is_address(text)]
+    remote = request.remote or ""
+    if _is_address(remote) and addresses[-1:] != [remote]:
+        addresses.append(remote)
+    return tuple(addresses)
+
+
+def _is_address(text: str) -> bool:
+    try:
+        ipaddress.ip_address(text)
+    except ValueError:
+        return False
+    return True

@@ -1,0 +1,30 @@
+"""The document by which a machine recognizes the cluster that it joins. It is public.
+
+The machine compares the hash of the certificate authority with the one in its command, and reads the rest over a
+connection that this authority has verified. Every caller sees the same information in the server's certificate.
+"""
+
+from __future__ import annotations
+
+import orjson
+from aiohttp import web
+
+from orchestrator.apiserver.config import ServerConfig
+from orchestrator.apiserver.http.routing import Exchange
+from orchestrator.client.nodes.joining import ClusterInfo
+from orchestrator.version import __version__
+
+
+async def serve_cluster_info(exchange: Exchange) -> web.Response:
+    return web.Response(body=orjson.dumps(build_cluster_info(exchange.server.config)), content_type="application/json")
+
+
+def build_cluster_info(config: ServerConfig) -> dict[str, str]:
+    host = f"[{config.advertise_address}]" if ":" in config.advertise_address else config.advertise_address
+    return ClusterInfo(
+        authority=config.authority,
+        url=f"https://{host}:{config.advertise_port}",
+        service_cidr=config.service_cidr,
+        domain=config.cluster_domain,
+        version=__version__,
+    ).to_document()

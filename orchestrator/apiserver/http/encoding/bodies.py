@@ -1,0 +1,123 @@
+"""Converts request bodies from JSON, YAML or protobuf to MessagePack."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+import msgspec
+
+from orchestrator.api.codec import jsontext, protobuf
+from orchestrator.api.codec.jsontext import BodyParseError, ParsedBody
+from orchestrator.api.codec.protobuf import ProtobufError
+from orchestrator.apimachinery import errors
+from orchestrator.apiserver.go_types import TYPE_META, go_type_name
+from orchestrator.apiserver.http.encoding.negotiation import ACCEPTED_BODIES, JSON, PROTOBUF, YAML, parse_media_type
+from orchestrator.client.protocol import PatchType
+
+MAX_BODY_BYTES = 3 * 1024 * 1024
+"""Upstream's limit for request bodies."""
+
+_encode = msgspec.msgpack.Encoder().encode
+PATCH_TYPES = {f"application/{kind}": kind for kind in PatchType}
+
+
+def parse_patch_type(content_type: str) -> PatchType:
+    """The patch type of a content type. Raises UnsupportedMediaType."""
+    kind = PATCH_TYPES.get(parse_media_type(content_type).type)
+    if kind is None:
+        raise errors.status(415, "UnsupportedMediaType", "415: Unsupported Media Type", {})
+    return kind
+
+
+class EncodedBody(NamedTuple):
+    """A request body as MessagePack.
+
+    ``problems`` has the duplicate-field errors for ``fieldValidation``. ``order`` lists all possible duplicate-field
+    and unknown-field errors in the order of the text, so that they can be reported in Go's order
+    (``jsontext.list_strict_errors_in_order``).
+    """
+
+    encoded: bytes
+    problems: tuple[str, ...] = ()
+    order: tuple[str, ...] = ()
+
+
+def encode_body(body: bytes, content_type: str, resource_kind: str) -> EncodedBody:
+    """Converts a request body to MessagePack. Raises BadRequest or UnsupportedMediaType."""
+    kind = parse_media_type(content_type).type if content_type else JSON
+    if not body and resource_kind == "":
+        return EncodedBody(b"")
+    if kind not in ACCEPTED_BODIES and kind not in ("text/yaml", "application/x-yaml"):
+        raise errors.unsupported_media_type(ACCEPTED_BODIES)
+    try:
+        parsed = _parse_body(body, kind)
+    except errors.StatusError as error:
+        raise unrecognized_body_error(body, kind, resource_kind, error.message) from error
+    if resource_kind and not isinstance(parsed.value, dict):
+        reason = f"json: cannot unmarshal {go_type_name(parsed.value)} into {TYPE_META}"
+        raise unrecognized_body_error(body, JSON, resource_kind, reason)
+    order = jsontext.list_strict_errors_in_order(body) if parsed.duplicates and kind == JSON else ()
+    return EncodedBody(encode_msgpack(parsed.value), tuple(parsed.duplicates), tuple(order))
+
+
+def unrecognized_body_error(body: bytes, kind: str, resource_kind: str, reason: str) -> errors.StatusError:
+    """The error for a body that is not an object."""
+    must = f" (must be of type {resource_kind})" if resource_kind else ""
+    body_text = body.decode("utf-8", "replace") if kind == JSON and body.lstrip().startswith(b"{") else body.hex()
+    if kind == JSON:
+        reason = "couldn't get version/kind; json parse error: " + GO_MESSAGES.get(
+            reason.partition(": line")[0], reason
+        )
+    return errors.bad_request(f"the object provided is unrecognized{must}: {reason} ({body_text or '<empty>'})")
+
+
+GO_MESSAGES = {
+    "json: unexpected end of data": "unexpected end of JSON input",
+    "json: Input is a zero-length, empty document": "unexpected end of JSON input",
+}
+"""Go's messages for errors of our JSON parser."""
+
+
+def encode_patch(body: bytes, kind: PatchType) -> EncodedBody:
+    try:
+        parsed = _parse_body(body, YAML if kind is PatchType.APPLY else JSON)
+    except errors.StatusError as error:
+        raise malformed_patch_error(kind, error) from error
+    return EncodedBody(encode_msgpack(parsed.value), tuple(parsed.duplicates))
+
+
+def malformed_patch_error(kind: PatchType, error: errors.StatusError) -> errors.StatusError:
+    """The error for a malformed patch. As upstream, each patch type has its own message."""
+    if kind is PatchType.MERGE:
+        return errors.bad_request("invalid JSON patch")
+    if kind is PatchType.APPLY:
+        return errors.bad_request(f"error encoding patch: {error.message}")
+    return errors.bad_request(
+        f"error decoding patch: {GO_MESSAGES.get(error.message.partition(': line')[0], error.message)}"
+    )
+
+
+def _parse_body(body: bytes, kind: str) -> ParsedBody:
+    try:
+        if kind == PROTOBUF:
+            return ParsedBody(protobuf.decode(body), [])
+        return _select_parser(kind)(body)
+    except (BodyParseError, ProtobufError) as error:
+        raise errors.bad_request(str(error)) from error
+
+
+def encode_msgpack(value: Any) -> bytes:
+    """Encode a value. Raises BadRequest for integers beyond 64 bits, which MessagePack cannot represent."""
+    try:
+        return _encode(value)
+    except (OverflowError, ValueError) as error:
+        raise errors.bad_request(f"the body of the request holds a number out of range: {error}") from error
+
+
+def _select_parser(kind: str) -> Callable[[bytes], ParsedBody]:
+    if kind == JSON:
+        return jsontext.parse_strict
+    from orchestrator.api.codec import yamltext  # deferred: the import takes 40 ms
+
+    return yamltext.parse_strict

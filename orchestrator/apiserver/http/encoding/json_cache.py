@@ -1,0 +1,153 @@
+"""A bounded cache of stored objects encoded as JSON."""
+
+from __future__ import annotations
+
+import re
+from functools import lru_cache
+
+import msgspec
+import orjson
+
+from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
+from orchestrator.apimachinery.managed_fields.field_sets import sort_field_set
+from orchestrator.apimachinery.metadata import decode_metadata_shallow
+
+MAX_BYTES = 8 * 1024 * 1024
+"""Maximum size of the cached JSON. A full cache drops its older half."""
+
+MAX_RESTS = 512
+"""The maximum number of cached texts of the fields other than metadata and status, about 2 KB each."""
+
+MAX_METADATA = 3072
+"""The maximum number of cached metadata texts, about 2 KB each. The watch event for a pod's binding or removal repeats
+the metadata of the previous event."""
+MAX_ENTRIES = 2048
+"""The maximum number of cached ``managedFields`` entries, about 1 KB each. A kubelet's entry differs for each pod."""
+MAX_STATUSES = 2048
+"""The maximum number of cached statuses, below 1 KB each. The event for a removal repeats the object's last status."""
+EMPTY_BYTES = 2
+"""The length of ``{}``."""
+
+_decode_raw_entries = msgspec.msgpack.Decoder(list[msgspec.Raw] | None).decode
+_PLAIN_KEYS = re.compile(rb'k:\{(?:"[^"\\ !]*":"[^"\\ !]*",?)+\}').findall
+"""Finds the ``k:{...}`` keys of managed fields that sort the same as text and by value. Such keys have no numbers,
+escapes or characters below ``"``."""
+
+ASCII_ESCAPES = ((b"<", b"\\u003c"), (b">", b"\\u003e"), (b"&", b"\\u0026"))
+GO_ESCAPES = (
+    *ASCII_ESCAPES,
+    ("\u2028".encode(), b"\\u2028"),
+    ("\u2029".encode(), b"\\u2029"),
+)
+"""The characters that Go's JSON encoder escapes. They occur only within strings, so a plain replacement is safe."""
+
+Key = tuple[int, str, bytes, bytes, bytes]
+"""Revision, served API version, and the encoded parts of the object.
+
+The parts are in the key because the revision does not identify the content of a dry run's response, or of a custom
+object read with a new schema.
+"""
+
+
+class JsonCache:
+    """Cached JSON in two generations. A full young generation becomes the old one; unused old entries are dropped."""
+
+    def __init__(self, limit: int = MAX_BYTES) -> None:
+        self._limit = limit // 2
+        self._young: dict[Key, bytes] = {}
+        self._old: dict[Key, bytes] = {}
+        self._bytes = 0
+
+    def get(self, encoded: EncodedObject, version: str) -> bytes:
+        if not encoded.revision:
+            return to_json(encoded)
+        key = (encoded.revision, version, encoded.metadata, encoded.status, encoded.rest)
+        text = self._young.get(key)
+        if text is not None:
+            return text
+        text = self._old.get(key) or to_json(encoded)
+        if self._bytes + len(text) > self._limit:
+            self._old, self._young, self._bytes = self._young, {}, 0
+        self._young[key] = text
+        self._bytes += len(text)
+        return text
+
+
+def to_json(encoded: EncodedObject) -> bytes:
+    """Like ``orjson.dumps(ordered(encoded.decode()))``, but encodes parts that pods of one template share only once."""
+    head, tail = _encode_rest(encoded.rest)
+    metadata = metadata_json(encoded)
+    if encoded.status:
+        return b"".join((head, metadata, tail, b',"status":', _encode_status(encoded.status), b"}"))
+    return b"".join((head, metadata, tail, b"}"))
+
+
+def metadata_json(encoded: EncodedObject) -> bytes:
+    """The metadata as JSON, with ``resourceVersion``. Clients compare these bytes across forms of the object."""
+    metadata = _encode_metadata(encoded.metadata)
+    if not encoded.revision:
+        return metadata
+    revision = b'"resourceVersion":"%d"}' % encoded.revision
+    return metadata[:-1] + (b"," if len(metadata) > EMPTY_BYTES else b"") + revision
+
+
+@lru_cache(MAX_METADATA)
+def _encode_metadata(part: bytes) -> bytes:
+    """Metadata as JSON. Caches each ``managedFields`` entry: they take most of the bytes and are equal for replicas."""
+    metadata = decode_metadata_shallow(part)
+    managed = metadata.get("managedFields")
+    if isinstance(managed, msgspec.Raw):
+        entries = _decode_raw_entries(managed)
+        metadata["managedFields"] = (
+            None if entries is None else _join_json_array([_encode_managed_entry(bytes(entry)) for entry in entries])
+        )
+    return _copy_compactly(orjson.dumps(metadata))
+
+
+def _copy_compactly(text: bytes) -> bytes:
+    """A copy for a cache. The result of ``orjson.dumps`` holds a buffer that is several times as long as the text."""
+    return b"%b" % text
+
+
+def _join_json_array(texts: list[bytes]) -> orjson.Fragment:
+    return orjson.Fragment(b"[" + b",".join(texts) + b"]")
+
+
+@lru_cache(MAX_ENTRIES)
+def _encode_managed_entry(entry: bytes) -> bytes:
+    decoded = decode_part(entry)
+    fields = decoded.get("fieldsV1")
+    if fields and len(_PLAIN_KEYS(entry)) == entry.count(b"k:{"):
+        decoded["fieldsV1"] = orjson.Fragment(orjson.dumps(fields, option=orjson.OPT_SORT_KEYS))
+    elif fields:
+        decoded["fieldsV1"] = sort_field_set(fields)
+    return _copy_compactly(orjson.dumps(decoded))
+
+
+@lru_cache(MAX_STATUSES)
+def _encode_status(status: bytes) -> bytes:
+    return _copy_compactly(orjson.dumps(decode_part(status)))
+
+
+@lru_cache(MAX_RESTS)
+def _encode_rest(rest: bytes) -> tuple[bytes, bytes]:
+    """The JSON before the metadata (kind and apiVersion) and after it (all other fields)."""
+    obj = decode_part(rest)
+    type_meta = {key: obj.pop(key) for key in ("kind", "apiVersion") if key in obj}
+    head = orjson.dumps(type_meta)[:-1] + (b"," if type_meta else b"") + b'"metadata":'
+    return head, b"," + _escape_like_go(orjson.dumps(obj)[1:-1]) if obj else b""
+
+
+def _escape_like_go(text: bytes) -> bytes:
+    """JSON with the characters escaped that Go's encoder escapes. Clients compare the bytes of ControllerRevisions."""
+    for char, escape in ASCII_ESCAPES if text.isascii() else GO_ESCAPES:
+        if char in text:
+            text = text.replace(char, escape)
+    return text
+
+
+def put_type_meta_first(obj: Object) -> Object:
+    """The object with kind and apiVersion first, as Kubernetes encodes it."""
+    head: Object = {key: obj[key] for key in ("kind", "apiVersion") if key in obj}
+    head.update(obj)
+    return head

@@ -1,0 +1,47 @@
+"""Encodes responses in protobuf, for clients that accept nothing else. Other clients get JSON, which is cached and
+faster."""
+
+from __future__ import annotations
+
+import struct
+
+import orjson
+from aiohttp import web
+
+from orchestrator.api.codec import protobuf_writer
+from orchestrator.api.codec.wire import encode_delimited_field, encode_string_field
+from orchestrator.api.schema import Resource, load_schema
+from orchestrator.apiserver.http.encoding.negotiation import PROTOBUF, MediaType
+
+WATCH_TYPE = f"{PROTOBUF};stream=watch"
+
+
+def has_protobuf(resource: Resource, media: MediaType) -> bool:
+    """Whether objects and lists of the resource have a protobuf message. Of custom kinds only the metadata has one."""
+    if media.as_kind:
+        return True
+    kinds = [resource.kind, *([resource.list_kind] if "list" in resource.verbs else [])]
+    return all(load_schema().has_type(resource.group, resource.version, kind) for kind in kinds)
+
+
+def json_to_protobuf(body: bytes) -> bytes:
+    return protobuf_writer.encode(orjson.loads(body))
+
+
+def encode_watch_frame(line: bytes) -> bytes:
+    """The frame of a watch event: its size in four bytes, then a ``WatchEvent`` with the object in an envelope."""
+    event = orjson.loads(line)
+    message = encode_string_field(1, event["type"]) + encode_delimited_field(
+        2, encode_delimited_field(1, protobuf_writer.encode(event["object"]))
+    )
+    return struct.pack(">I", len(message)) + message
+
+
+class ProtobufFrameWriter:
+    """Wraps a streaming response: ``write`` takes lines of JSON and sends them as protobuf frames."""
+
+    def __init__(self, stream: web.StreamResponse) -> None:
+        self._stream = stream
+
+    async def write(self, lines: bytes, /) -> None:
+        await self._stream.write(b"".join(map(encode_watch_frame, lines.splitlines())))

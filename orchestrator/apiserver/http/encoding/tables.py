@@ -1,0 +1,80 @@
+"""Converts objects to ``Table`` or ``PartialObjectMetadata``, which clients request by ``as=`` in ``Accept``."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import orjson
+
+from orchestrator.api.groups.apps import TEMPLATE_GENERATION
+from orchestrator.api.schema import Resource
+from orchestrator.apimachinery.encoded import EncodedObject, Object
+from orchestrator.apimachinery.tables import build_row, column_definitions, partial_object_metadata
+from orchestrator.apiserver.http.encoding.json_cache import metadata_json
+from orchestrator.apiserver.objects import rules_of
+from orchestrator.client.protocol import Response
+
+
+def table_of(
+    resource: Resource,
+    items: Sequence[EncodedObject],
+    now: float,
+    *,
+    include: str = "Metadata",
+    version: str = "v1",
+    columns: bool = True,
+) -> Object:
+    """A Table of the objects. ``include``: the part of each object in its row (Metadata, Object or None)."""
+    kind_rules = rules_of(resource)
+    rows = [
+        _build_table_row(kind_rules.row(obj, now), obj, include, version) for obj in (item.decode() for item in items)
+    ]
+    if kind_rules.row_conditions is not None:
+        for table_row, item in zip(rows, items, strict=True):
+            conditions = kind_rules.row_conditions({"status": item.decode_status()})
+            if conditions:
+                table_row["conditions"] = conditions
+    return {
+        "kind": "Table",
+        "apiVersion": f"meta.k8s.io/{version}",
+        "metadata": {},
+        "columnDefinitions": column_definitions(kind_rules.columns) if columns else [],
+        "rows": rows,
+    }
+
+
+def _build_table_row(cells: list[object], obj: Object, include: str, version: str) -> Object:
+    if obj.get("kind") == "DaemonSet":
+        obj = _strip_template_count(obj)
+    match include:
+        case "None":
+            return build_row(cells) | {"object": None}
+        case "Object":
+            return build_row(cells, obj)
+    return build_row(cells, partial_object_metadata(obj) | {"apiVersion": f"meta.k8s.io/{version}"})
+
+
+def _strip_template_count(obj: Object) -> Object:
+    """Removes the annotation ``TEMPLATE_GENERATION``: Kubernetes builds tables from its internal type, which lacks
+    it."""
+    metadata = dict(obj["metadata"])
+    annotations = {
+        key: value for key, value in (metadata.pop("annotations", None) or {}).items() if key != TEMPLATE_GENERATION
+    }
+    return obj | {"metadata": metadata | ({"annotations": annotations} if annotations else {})}
+
+
+def partial_of(encoded: EncodedObject, version: str = "v1") -> Object:
+    """The object as PartialObjectMetadata, with its metadata as a fragment of JSON."""
+    return partial_object_metadata({"metadata": orjson.Fragment(metadata_json(encoded))}) | {
+        "apiVersion": f"meta.k8s.io/{version}"
+    }
+
+
+def list_metadata(response: Response) -> Object:
+    metadata: Object = {"resourceVersion": str(response.revision)}
+    if response.continue_token:
+        metadata["continue"] = response.continue_token
+    if response.remaining is not None and response.continue_token:
+        metadata["remainingItemCount"] = response.remaining
+    return metadata

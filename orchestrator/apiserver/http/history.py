@@ -1,0 +1,62 @@
+"""``GET /podium/v1/at/MOMENT/...``: the Kubernetes API as it was at an earlier moment, read-only.
+
+What follows the moment is a path of the API, with its query. So ``kubectl --server https://HOST:PORT/podium/v1/at/10m``
+works too. Without such a path, the response gives the revision and time of the moment.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
+
+import orjson
+from aiohttp import web
+
+from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.timestamps import rfc3339_micro
+from orchestrator.apiserver.frontend_messages import FindRevision, FoundRevision
+from orchestrator.apiserver.http.paths import ResourcePath, parse_resource_path
+from orchestrator.apiserver.http.routing import Exchange, Handler
+from orchestrator.client.protocol import Verb
+
+AT = "/podium/v1/at/"
+REQUEST_SECONDS = 60.0
+DOCUMENTS = ("api", "apis", "openapi/", "version")
+"""Documents about the API, which clients read first. They are always the current ones."""
+READ = (Verb.GET, Verb.LIST)
+MEASURED = "metrics.k8s.io"
+
+
+ResourceHandler = Callable[[Exchange, ResourcePath, FoundRevision], Awaitable[web.StreamResponse]]
+
+
+async def serve_past(
+    serve_resource: ResourceHandler, serve_document: Handler, exchange: Exchange
+) -> web.StreamResponse:
+    """Serve a read at an earlier moment. It is authorized by the user's current permissions."""
+    request = exchange.request
+    text, _, rest = request.path.removeprefix(AT).partition("/")
+    if "system:unauthenticated" in exchange.user.groups:
+        raise errors.unauthorized()
+    path = parse_resource_path(f"/{rest}")
+    if rest and path is None:
+        if not rest.startswith(DOCUMENTS):
+            raise errors.no_such_route()
+        document_request = request.clone(rel_url=request.rel_url.with_path(f"/{rest}"))
+        return await serve_document(replace(exchange, request=document_request))
+    past: FoundRevision = await exchange.server.api.ask(FindRevision(text), REQUEST_SECONDS)
+    if past.status is not None:
+        raise errors.from_status(past.status)
+    if path is None:
+        body = {"revision": past.revision, "time": rfc3339_micro(past.at)}
+        return web.Response(body=orjson.dumps(body), content_type="application/json")
+    return await serve_resource(exchange, path, past)
+
+
+def require_readable_in_past(verb: Verb, group: str, subresource: str) -> None:
+    """Check that a request reads stored objects, since nothing else can be read at an earlier time. Raises
+    BadRequest."""
+    if verb not in READ or subresource:
+        raise errors.bad_request("only objects and lists of them can be read at an earlier moment")
+    if group == MEASURED:
+        raise errors.bad_request("usage is not recorded")

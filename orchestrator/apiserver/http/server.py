@@ -1,0 +1,351 @@
+"""``HttpServer``: the actor that serves HTTPS, authenticates callers and forwards requests to the API server.
+
+It holds no cluster state, so it can restart at any time and can run in another process. Its child actors receive the
+events of the watches that it serves.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+import ssl
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
+from typing import Any, Never
+
+import msgspec
+from aiohttp import web
+
+from actors import Actor, Exit, Ref
+from orchestrator.api.custom.definition import CUSTOM_PATCH_TYPES, CustomResource
+from orchestrator.api.groups.apiregistration import REPLACEABLE
+from orchestrator.api.schema import Resource
+from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.quoting import quote
+from orchestrator.apiserver.config import ServerConfig
+from orchestrator.apiserver.frontend_messages import FoundRevision, ServerRequest
+from orchestrator.apiserver.http.aggregated import forward_if_aggregated
+from orchestrator.apiserver.http.audit import CURRENT
+from orchestrator.apiserver.http.closing import StoppableWebServer, abort_idle_connections, stop_accepting
+from orchestrator.apiserver.http.cluster_info import serve_cluster_info
+from orchestrator.apiserver.http.deadline import parse_timeout
+from orchestrator.apiserver.http.definitions import CatalogReplica
+from orchestrator.apiserver.http.deprecations import deprecation_of
+from orchestrator.apiserver.http.encoding.bodies import (
+    MAX_BODY_BYTES,
+    EncodedBody,
+    encode_body,
+    encode_patch,
+    parse_patch_type,
+)
+from orchestrator.apiserver.http.encoding.json_cache import JsonCache
+from orchestrator.apiserver.http.encoding.list_cache import ListCache, ListCacheEntry
+from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAML, negotiate_media_type
+from orchestrator.apiserver.http.encoding.protobuf import has_protobuf
+from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_http_response
+from orchestrator.apiserver.http.history import AT, require_readable_in_past, serve_past
+from orchestrator.apiserver.http.identity import CallerAuthenticator
+from orchestrator.apiserver.http.metrics import RequestMetrics
+from orchestrator.apiserver.http.middleware import (
+    add_default_headers,
+    audit_request,
+    authenticate_caller,
+    authorize_path,
+    convert_errors,
+)
+from orchestrator.apiserver.http.nonresource import (
+    ApiDocuments,
+    make_not_found_response,
+    serve_health,
+    serve_health_metrics,
+    serve_key_set,
+    serve_metrics,
+    serve_openid_configuration,
+    serve_status_report,
+    wants_indented_json,
+)
+from orchestrator.apiserver.http.paths import ResourcePath
+from orchestrator.apiserver.http.query import default_manager, parse_query_options
+from orchestrator.apiserver.http.routing import (
+    ANY_METHOD,
+    CORE_RESOURCES,
+    GROUP_RESOURCES,
+    READ_METHODS,
+    Access,
+    Exchange,
+    Middleware,
+    Route,
+    Router,
+    ServerState,
+)
+from orchestrator.apiserver.http.verbs import OPTIONS_OF, body_kind, verb_of
+from orchestrator.apiserver.http.watch_stream import stream_watch
+from orchestrator.apiserver.http.watching import WatchEventEncoder, WatchSink
+from orchestrator.apiserver.streaming.routes import STREAMING_ROUTES
+from orchestrator.client.nodes.joining import CLUSTER_INFO_PATH
+from orchestrator.client.protocol import ApiRequest, Options, PatchType, Request, Response, Verb
+
+REPORT_PATH = "/podium/v1/status"
+"""Serves the output of ``podium status``, to callers with access to this path. Not part of the Kubernetes API."""
+OPENID_PATH = "/.well-known/openid-configuration"
+STOP_SECONDS = 2.0
+"""How long open requests may still run when the actor stops."""
+MAX_LINE_BYTES = 1024 * 1024
+"""The maximum length of a request line (Go's default). The command of an exec is in its query."""
+DOCUMENT_PATTERNS = (
+    "/",
+    "/version",
+    "/api",
+    "/api/{version}",
+    "/apis",
+    "/apis/{group}",
+    "/apis/{group}/{version}",
+    "/openapi/v2",
+    "/openapi/v3/{path...}",
+    "/{path...}",  # other spellings of these paths, and 404 for an unknown path
+)
+
+
+class HttpServer(Actor):
+    """The HTTP server of the API. ``list_routes`` is its routing table, and ``list_middleware`` its middleware.
+
+    ``tls`` None: serves plain HTTP. ``port`` 0: listens on a free port, which the attribute ``port`` returns.
+
+    ``listener`` is a socket to accept connections from, in place of ``host`` and ``port``; it stays open when the actor
+    stops. ``report`` returns the document for ``podium status``. ``extra_routes`` are served in addition to the
+    API's routes, for example the routes of the web page.
+    """
+
+    def __init__(
+        self,
+        api: Ref[ServerRequest],
+        config: ServerConfig,
+        *,
+        host: str = "127.0.0.1",
+        port: int = 0,
+        tls: ssl.SSLContext | None = None,
+        listener: socket.socket | None = None,
+        report: Callable[[], Awaitable[Object]] | None = None,
+        extra_routes: Sequence[Route] = (),
+    ) -> None:
+        self._extra_routes = extra_routes
+        self._listener = listener
+        self._report = report
+        self._api = api
+        self._config = config
+        self._host = host
+        self._port = port
+        self._tls = tls
+        self._cache = JsonCache()
+        self._lists = ListCache()
+        self._request_metrics = RequestMetrics()
+        self._documents = ApiDocuments(lambda: f"{self._host}:{self._port}")
+
+    @property
+    def port(self) -> int:
+        """The port on which the started actor listens."""
+        return self._port
+
+    async def start(self) -> None:
+        self._authenticator = CallerAuthenticator(self._api, self.context.clock)
+        self._definitions = CatalogReplica(self.context, self._api)
+        self._streams = self._definitions.streams
+        self._state = ServerState(self, self._api, self._config, self._definitions)
+        self._router = Router(self.list_routes(), self.list_middleware())
+        # Cancels the handler when its client disconnects. Otherwise an abandoned watch would run until its timeout.
+        self._server = StoppableWebServer(
+            self._handle_request, access_log=None, handler_cancellation=True, max_line_size=MAX_LINE_BYTES
+        )
+        self._runner = web.ServerRunner(self._server, handle_signals=False, shutdown_timeout=STOP_SECONDS)
+        await self._runner.setup()
+        await self._create_site().start()
+        self._port = self._runner.addresses[0][1]
+
+    def _create_site(self) -> web.BaseSite:
+        if self._listener is not None:
+            return web.SockSite(self._runner, self._listener.dup(), ssl_context=self._tls)
+        # None listens on all addresses; "::" would listen only on IPv6.
+        host = None if self._host == "::" else self._host
+        return web.TCPSite(self._runner, host, self._port, ssl_context=self._tls)
+
+    async def stop(self, exit: Exit) -> None:
+        transports = stop_accepting(self._server)
+        await self._streams.end_all()
+        await self._runner.cleanup()
+        abort_idle_connections(transports)
+
+    async def receive(self, message: Never) -> Any:
+        return await super().receive(message)
+
+    # Routing
+
+    def list_routes(self) -> list[Route]:
+        """The routing table. The table is also available before the actor starts."""
+        public, authenticated, authorized = Access.PUBLIC, Access.AUTHENTICATED, Access.PATH_AUTHORIZED
+        serve_document = self._documents.serve_document
+        serve_earlier_state = partial(serve_past, self.resource, partial(authorize_path, serve_document))
+        report_handlers = [] if self._report is None else [partial(serve_status_report, self._report)]
+        return [
+            *self._extra_routes,
+            *STREAMING_ROUTES,
+            Route(ANY_METHOD, CORE_RESOURCES, self._serve_resource, authenticated),
+            Route(ANY_METHOD, GROUP_RESOURCES, self._serve_resource, authenticated),
+            Route(READ_METHODS, CLUSTER_INFO_PATH, serve_cluster_info, public),
+            Route(READ_METHODS, AT + "{moment}/{path...}", serve_earlier_state, authenticated),
+            *(Route(ANY_METHOD, REPORT_PATH, handler, authorized) for handler in report_handlers),
+            Route(ANY_METHOD, "/healthz/{check...}", serve_health, authorized, ignores_leading_slashes=True),
+            Route(ANY_METHOD, "/livez/{check...}", serve_health, authorized, ignores_leading_slashes=True),
+            Route(ANY_METHOD, "/readyz/{check...}", serve_health, authorized, ignores_leading_slashes=True),
+            Route(ANY_METHOD, "/metrics", partial(serve_metrics, self._request_metrics), authorized),
+            Route(ANY_METHOD, "/metrics/slis", serve_health_metrics, authorized),
+            Route(ANY_METHOD, "/openid/v1/jwks", serve_key_set, authorized, ignores_trailing_slashes=True),
+            Route(ANY_METHOD, OPENID_PATH, serve_openid_configuration, authorized, ignores_trailing_slashes=True),
+            *(Route(ANY_METHOD, pattern, serve_document, authorized) for pattern in DOCUMENT_PATTERNS),
+        ]
+
+    def list_middleware(self) -> list[Middleware]:
+        """The middleware of the started actor, outermost first."""
+        return [
+            *([] if self._config.audit is None else [Middleware(audit_request)]),
+            Middleware(add_default_headers),
+            Middleware(convert_errors),
+            Middleware(partial(authenticate_caller, self._authenticator), Access.AUTHENTICATED),
+            Middleware(authorize_path, Access.PATH_AUTHORIZED),
+        ]
+
+    async def _handle_request(self, request: web.BaseRequest) -> web.StreamResponse:
+        handler, path = self._router.resolve_path(request.path)
+        return await handler(
+            Exchange(self._state, request, request.headers.get("Audit-Id") or self._generate_audit_id(), path)
+        )
+
+    def _generate_audit_id(self) -> str:
+        text = f"{self.context.random.getrandbits(128):032x}"
+        return f"{text[:8]}-{text[8:12]}-{text[12:16]}-{text[16:20]}-{text[20:]}"
+
+    # Resources
+
+    async def _serve_resource(self, exchange: Exchange) -> web.StreamResponse:
+        path = exchange.resource_path
+        assert path is not None
+        if path.target.group in REPLACEABLE and (response := await forward_if_aggregated(exchange)) is not None:
+            return response
+        return await self.resource(exchange, path)
+
+    async def resource(
+        self, exchange: Exchange, path: ResourcePath, moment: FoundRevision | None = None
+    ) -> web.StreamResponse:
+        """Answer a request for a resource; with ``moment``, as it was then."""
+        request, who, target = exchange.request, exchange.user, path.target
+        resource = await self._definitions.find_resource(target)
+        if resource is None:
+            if moment is not None:
+                raise errors.no_such_route()
+            aggregated = await forward_if_aggregated(exchange)
+            if aggregated is not None:
+                return aggregated
+            if not any(served.group == target.group for served in self._definitions.catalog.served):
+                return make_not_found_response()
+            raise errors.no_such_route()
+        if moment is not None:
+            require_readable_in_past(verb_of(request, path, resource), target.group, target.subresource)
+        verb = verb_of(request, path, resource)
+        view = self._negotiate_format(request)
+        if view.media.type == PROTOBUF and not has_protobuf(resource, view.media):
+            raise errors.not_acceptable((JSON, YAML))
+        api_request = await self._decode_request(request, verb, path, resource)
+        if moment is not None:
+            api_request = at_revision(api_request, moment.revision)
+        audit_state, entry = CURRENT.get(), None
+        # The list cache is bypassed when auditing, because the audit log may record the items.
+        if verb is Verb.LIST and audit_state is None and not view.media.as_kind:
+            entry = self._lists.get_entry(api_request, resource)
+            api_request = api_request if entry is None else entry.make_conditional(api_request)
+        message = (
+            ApiRequest(who, api_request) if audit_state is None else audit_state.build_api_request(who, api_request)
+        )
+        if verb == Verb.WATCH:
+            encoder = WatchEventEncoder(resource, view, self._cache, self.context.clock.time)
+            audit_id = self._generate_audit_id() if audit_state is None else audit_state.origin.audit_id
+            sink = self.sink(resource)
+            result = await stream_watch(self, self._api, request, message, encoder, self._streams, audit_id, sink)
+            return await self._encode_response(result, view, resource) if isinstance(result, Response) else result
+        began, seconds = self.context.clock.monotonic(), parse_timeout(request.query.get("timeout", ""))
+        response = await self.ask(request, message, seconds)
+        key = (verb.value, target.group, target.version, target.resource, target.subresource, response.code)
+        self._request_metrics.observe(key, self.context.clock.monotonic() - began)
+        if deprecated := deprecation_of(resource):
+            response = msgspec.structs.replace(response, warnings=(deprecated, *response.warnings))
+        return await self._encode_response(response, view, resource, None if moment is None else moment.at, entry)
+
+    async def ask(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
+        """Let the API server perform ``call``, the decoded ``request``."""
+        response: Response = await self._api.ask(call, seconds)
+        return response
+
+    async def _encode_response(
+        self,
+        response: Response,
+        view: ResponseFormat,
+        resource: Resource,
+        now: float | None = None,
+        entry: ListCacheEntry | None = None,
+    ) -> web.Response:
+        now = self.context.clock.time() if now is None else now
+        return await build_http_response(response, view, resource, self._cache, now, self.context.blocking, entry)
+
+    def sink(self, resource: Resource) -> Callable[[asyncio.Queue[Any]], Actor]:
+        """The factory of the actor that receives the events of a watch."""
+        return WatchSink
+
+    def _negotiate_format(self, request: web.BaseRequest) -> ResponseFormat:
+        headers = request.headers
+        media = negotiate_media_type(headers.get("Accept", ""))
+        indented = wants_indented_json(request)
+        include = request.query.get("includeObject") or "Metadata"
+        if media.as_kind == "Table" and include not in ("Metadata", "Object", "None"):
+            reason = f"includeObject: Invalid value: {quote(include)}: must be 'Metadata', 'Object', 'None', or empty"
+            raise errors.bad_request(f"Unable to convert to Table as requested: {reason}")
+        compressed = "gzip" in headers.get("Accept-Encoding", "")
+        return ResponseFormat(media, indented, compressed, include)
+
+    async def _decode_request(
+        self, request: web.BaseRequest, verb: Verb, path: ResourcePath, resource: Resource
+    ) -> Request:
+        kind = parse_patch_type(request.headers.get("Content-Type", "")) if verb == Verb.PATCH else None
+        if kind is PatchType.STRATEGIC and isinstance(resource, CustomResource):
+            raise errors.unsupported_media_type(CUSTOM_PATCH_TYPES)
+        options = parse_query_options(request.query, OPTIONS_OF.get(request.method, "ListOptions"))
+        if not options.field_manager and verb in (Verb.CREATE, Verb.UPDATE, Verb.PATCH) and kind is not PatchType.APPLY:
+            options = with_field_manager(options, default_manager(request.headers.get("User-Agent", "")))
+        body = EncodedBody(b"")
+        if verb not in (Verb.GET, Verb.LIST, Verb.WATCH):
+            raw = await read_body(request)
+            if kind is not None:
+                body = encode_patch(raw, kind)
+            else:
+                content_type = request.headers.get("Content-Type", "")
+                body = encode_body(raw, content_type, body_kind(request.method, path, resource))
+        encoded, problems, order = body
+        return Request(verb, path.target, encoded, kind, options, problems=problems, order=order)
+
+
+def with_field_manager(options: Options, manager: str) -> Options:
+    return msgspec.structs.replace(options, field_manager=manager)
+
+
+def at_revision(request: Request, revision: int) -> Request:
+    return msgspec.structs.replace(request, options=msgspec.structs.replace(request.options, at=revision))
+
+
+async def read_body(request: web.BaseRequest) -> bytes:
+    """Read the request body. Raises RequestEntityTooLarge."""
+    chunks: list[bytes] = []
+    size = 0
+    async for chunk in request.content.iter_any():
+        size += len(chunk)
+        if size > MAX_BODY_BYTES:
+            raise errors.too_large(f"limit is {MAX_BODY_BYTES}")
+        chunks.append(chunk)
+    return b"".join(chunks)

@@ -1,0 +1,37 @@
+"""``pods/ephemeralcontainers``: containers for debugging, which can be added to a pod but not removed."""
+
+from __future__ import annotations
+
+from orchestrator.api.pod.validation import validate_changed_pod
+from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.field import FieldError, Path, forbidden
+
+FIELD = "ephemeralContainers"
+PATH = Path("spec").child(FIELD)
+
+
+def keep_only_ephemeral_changes(obj: Object, old: Object) -> None:
+    """Reset the spec of ``obj`` to that of ``old``, except for the ephemeral containers."""
+    sent = (obj.get("spec") or {}).get(FIELD)
+    spec = {key: value for key, value in old["spec"].items() if key != FIELD}
+    obj["spec"] = spec | ({FIELD: sent} if sent else {})
+
+
+def validate_ephemeral(obj: Object, old: Object) -> list[FieldError]:
+    field_errors = validate_changed_pod(obj, old)
+    after = {entry.get("name"): entry for entry in obj["spec"].get(FIELD) or ()}
+    for container in old["spec"].get(FIELD) or ():
+        name = container["name"]
+        if name not in after:
+            field_errors.append(forbidden(PATH, f'existing ephemeral containers "{name}" may not be removed\n'))
+        elif after[name] != container:
+            field_errors.append(forbidden(PATH, f'existing ephemeral containers "{name}" may not be changed\n'))
+    return field_errors
+
+
+def forbid_ephemeral_on_create(obj: Object) -> None:
+    """Check that a new pod has no ephemeral containers. Raises Invalid otherwise."""
+    if obj["spec"].get(FIELD):
+        error = forbidden(PATH, "cannot be set on create")
+        raise errors.invalid("", "Pod", obj["metadata"].get("name", ""), [error])

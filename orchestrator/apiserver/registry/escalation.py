@@ -1,0 +1,91 @@
+"""Prevents privilege escalation: the checks on roles and role bindings."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.quoting import quote
+from orchestrator.apiserver.authorization.authorizer import Authorizer
+from orchestrator.apiserver.authorization.rbac import (
+    RBAC_GROUP,
+    PolicyRule,
+    RequestAttributes,
+    find_uncovered_permissions,
+)
+from orchestrator.apiserver.writes.write import Write
+
+
+def check_role_escalation(authorizer: Authorizer, write: Write) -> None:
+    """A role may hold only permissions that its author has, unless the author may ``escalate``. Raises Forbidden."""
+    obj, old = write.new, write.old
+    assert obj is not None
+    if authorizer.may_grant_anything(write.call.identity) or (
+        old is not None and _have_equal_fields(obj, old, "rules", "aggregationRule")
+    ):
+        return
+    if _has_rbac_verb(authorizer, write, "escalate", write.resource.plural, obj["metadata"].get("name", "")):
+        return
+    wanted = [PolicyRule.from_object(rule) for rule in obj.get("rules") or ()]
+    if obj.get("aggregationRule"):
+        everything = frozenset(("*",))
+        wanted.append(PolicyRule(everything, everything, everything, frozenset(), ()))
+    _require_permissions(authorizer, write, wanted)
+
+
+def check_binding_escalation(authorizer: Authorizer, write: Write) -> None:
+    """A binding may grant only permissions that its author has, unless the author may ``bind`` the role.
+
+    Raises Forbidden, or NotFound for a role that does not exist.
+    """
+    obj, old = write.new, write.old
+    assert obj is not None
+    if authorizer.may_grant_anything(write.call.identity) or (
+        old is not None and _have_equal_fields(obj, old, "roleRef", "subjects")
+    ):
+        return
+    role = obj.get("roleRef") or {}
+    plural = "clusterroles" if role.get("kind") == "ClusterRole" else "roles"
+    if _has_rbac_verb(authorizer, write, "bind", plural, role.get("name", "")):
+        return
+    namespace = write.call.namespace if plural == "roles" else ""
+    rules = authorizer.rbac.get_role_rules(namespace, role.get("name", ""))
+    if rules is None:
+        raise errors.not_found(RBAC_GROUP, plural.removesuffix("s"), role.get("name", ""))
+    _require_permissions(authorizer, write, rules)
+
+
+def _have_equal_fields(obj: Object, old: Object, *keys: str) -> bool:
+    return all(obj.get(key) == old.get(key) for key in keys)
+
+
+def _has_rbac_verb(authorizer: Authorizer, write: Write, verb: str, plural: str, name: str) -> bool:
+    attributes = RequestAttributes(verb, RBAC_GROUP, "v1", plural, "", write.call.namespace, name)
+    return authorizer.rbac.allows(write.call.identity, attributes) is not None
+
+
+def _require_permissions(authorizer: Authorizer, write: Write, wanted: Iterable[PolicyRule]) -> None:
+    identity = write.call.identity
+    missing = find_uncovered_permissions(authorizer.rbac.rules_of(identity, write.call.namespace), wanted)
+    if not missing:
+        return
+    groups = " ".join(quote(group) for group in identity.groups)
+    lines = "\n".join(_format_rule(rule) for rule in missing)
+    attempt = "is attempting to grant RBAC permissions not currently held"
+    raise write.build_forbidden_error(f"user {quote(identity.user)} (groups=[{groups}]) {attempt}:\n{lines}")
+
+
+def _format_rule(rule: PolicyRule) -> str:
+    parts = []
+    if rule.paths:
+        parts.append(f"NonResourceURLs:[{' '.join(map(quote, rule.paths))}]")
+    else:
+        parts.append(f"APIGroups:[{_join_quoted(rule.groups)}], Resources:[{_join_quoted(rule.resources)}]")
+    if rule.names:
+        parts.append(f"ResourceNames:[{_join_quoted(rule.names)}]")
+    return "{" + ", ".join([*parts, f"Verbs:[{_join_quoted(rule.verbs)}]"]) + "}"
+
+
+def _join_quoted(values: Iterable[str]) -> str:
+    return " ".join(quote(value) for value in sorted(values))

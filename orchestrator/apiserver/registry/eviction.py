@@ -1,0 +1,204 @@
+"""``pods/eviction``: a delete that the pod's disruption budget has to allow.
+
+An eviction stores nothing itself. It takes a disruption from the budget's status, and then deletes the pod: two writes
+like any other.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+
+import msgspec
+
+from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part, encode_part
+from orchestrator.apimachinery.meta import rfc3339
+from orchestrator.apimachinery.selectors import from_label_selector
+from orchestrator.apiserver.call import Call, body_response
+from orchestrator.apiserver.keys import list_prefix
+from orchestrator.apiserver.objects import decode_typed_body
+from orchestrator.apiserver.registry.binding import CREATED
+from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.writes.delete import check_preconditions, plan_deletion
+from orchestrator.apiserver.writes.delete_options import merge_body_options
+from orchestrator.apiserver.writes.write import Admit, Operation, Submit, Write, WriteAction
+from orchestrator.client.protocol import Options, Request, Response, Target, Verb
+from orchestrator.store.protocol import Value
+
+MAX_DISRUPTED = 2000
+"""The maximum size of a budget's ``disruptedPods``. Beyond it, evictions are refused until the controller catches
+up."""
+
+DISRUPTION_TARGET: Object = {
+    "type": "DisruptionTarget",
+    "status": "True",
+    "reason": "EvictionByEvictionAPI",
+    "message": "Eviction API: evicting",
+}
+"""The condition of an evicted pod."""
+
+
+def decode_eviction(call: Call, old: Object | None, kinds: ResourceCatalog) -> Object:
+    """The Eviction that the body describes."""
+    body = decode_typed_body(kinds, call, ("policy", "v1", "Eviction"))
+    body_name = (body.get("metadata") or {}).get("name") or call.name
+    if body_name != call.name:
+        raise errors.bad_request("name in URL does not match name in Eviction object")
+    return body
+
+
+EVICTION = WriteAction(Operation.CREATE, decode_eviction, prepares=False, encodes=False)
+
+
+async def evict_pod(storage: StoreClient, kinds: ResourceCatalog, admit: Admit, submit: Submit, call: Call) -> Response:
+    """201 when the pod is deleted, 429 with the cause DisruptionBudget when a budget refuses."""
+    body = await admit(call, EVICTION)
+    options = merge_body_options(call.options, body.get("deleteOptions") or {})
+    value = (await storage.get([call.key])).values[0]
+    if value is None:
+        raise call.not_found()
+    pod = encoded_of(value).decode()
+    check_preconditions(call, options, pod)
+    if not _needs_no_budget(pod):
+        budget = await _find_disruption_budget(storage, call, pod)
+        if budget is not None:
+            response = await submit(_build_budget_call(kinds, call, budget, options), _make_disruption_action(pod))
+            if response.code >= 400 and response.code != 404:  # 404: the budget is gone by now
+                return response
+    request = msgspec.structs.replace(
+        call.request, verb=Verb.DELETE, target=_without_subresource(call.request.target), options=options, body=b""
+    )
+    response = await submit(call.for_resource(call.resource, request), EVICTED)
+    return response if response.code >= 400 else body_response(CREATED, 201)
+
+
+def _without_subresource(target: Target) -> Target:
+    return msgspec.structs.replace(target, subresource="")
+
+
+def _delete_evicted(write: Write, kinds: ResourceCatalog) -> None:
+    """Delete an evicted pod. If the pod has a grace period, it gets the condition ``DisruptionTarget``."""
+    plan_deletion(write, kinds)
+    change, encoded = write.change, write.result
+    if change is None or change.parts is None or encoded is None:
+        return
+    status = decode_part(encoded.status)
+    others = [
+        condition for condition in status.get("conditions") or () if condition.get("type") != DISRUPTION_TARGET["type"]
+    ]
+    times = {"lastProbeTime": None, "lastTransitionTime": rfc3339(write.call.now)}
+    part = encode_part(status | {"conditions": [*others, DISRUPTION_TARGET | times]})
+    write.result = EncodedObject(encoded.metadata, part, encoded.rest, encoded.revision)
+    write.change = msgspec.structs.replace(change, parts=(change.parts[0], part, change.parts[2]))
+
+
+EVICTED = WriteAction(Operation.DELETE, fold=_delete_evicted, prepares=False, encodes=False, glances=True)
+
+
+def _needs_no_budget(pod: Object) -> bool:
+    phase = (pod.get("status") or {}).get("phase")
+    return phase in ("Succeeded", "Failed", "Pending") or bool(pod["metadata"].get("deletionTimestamp"))
+
+
+async def _find_disruption_budget(storage: StoreClient, call: Call, pod: Object) -> Value | None:
+    reply = await storage.range(list_prefix("policy", "poddisruptionbudgets", call.namespace))
+    labels = pod["metadata"].get("labels") or {}
+    budgets = [value for value in reply.values if _budget_selects(value, labels)]
+    if len(budgets) > 1:
+        raise errors.status(
+            500,
+            "InternalError",
+            "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.",
+        )
+    return budgets[0] if budgets else None
+
+
+def _budget_selects(value: Value, labels: dict[str, str]) -> bool:
+    selector = encoded_of(value).decode_rest()["spec"].get("selector")
+    return selector is not None and from_label_selector(selector).matches(labels)
+
+
+def _build_budget_call(kinds: ResourceCatalog, call: Call, budget: Value, options: Options) -> Call:
+    """An update of the budget's status in the name of the caller."""
+    resource = kinds.resource("policy", "v1", "poddisruptionbudgets")
+    assert resource is not None
+    name = budget.key.rpartition("/")[2]
+    target = Target("policy", "v1", resource.plural, call.namespace, name, "status")
+    changed = Options(dry_run=options.dry_run or call.options.dry_run, field_manager="kube-apiserver")
+    return call.for_resource(resource, Request(Verb.UPDATE, target, options=changed, cause=call.request.cause))
+
+
+def _make_disruption_action(pod: Object) -> WriteAction:
+    return WriteAction(Operation.UPDATE, partial(_consume_disruption, pod))
+
+
+def _consume_disruption(pod: Object, call: Call, budget: Object | None, kinds: ResourceCatalog) -> Object:
+    """The budget with one disruption less. Raises TooManyRequests when it allows none."""
+    if budget is None:
+        raise call.not_found()
+    status = budget.get("status") or {}
+    changed = {**budget, "metadata": dict(budget["metadata"]), "status": dict(status)}
+    if not _is_pod_ready(pod) and _allows_unready_eviction(budget):
+        return changed
+    _require_current_budget(budget, status)
+    name, pod_name = budget["metadata"]["name"], pod["metadata"]["name"]
+    allowed = status.get("disruptionsAllowed", 0)
+    if allowed <= 0:
+        needed, healthy = status.get("desiredHealthy", 0), status.get("currentHealthy", 0)
+        raise _build_budget_error(
+            f"The disruption budget {name} needs {needed} healthy pods and has {healthy} currently"
+        )
+    disrupted = (status.get("disruptedPods") or {}) | {pod_name: rfc3339(call.now)}
+    changed["status"] |= {
+        "disruptionsAllowed": allowed - 1,
+        "disruptedPods": disrupted,
+        "conditions": _update_budget_conditions(status, budget, allowed - 1, rfc3339(call.now)),
+    }
+    return changed
+
+
+def _update_budget_conditions(status: Object, budget: Object, allowed: int, now: str) -> list[Object]:
+    """The budget's conditions, with ``DisruptionAllowed`` updated for ``allowed`` remaining disruptions."""
+    kind = "DisruptionAllowed"
+    previous: Object = next(
+        (condition for condition in status.get("conditions") or () if condition.get("type") == kind), {}
+    )
+    state = "True" if allowed > 0 else "False"
+    since = previous.get("lastTransitionTime") if previous.get("status") == state else now
+    updated: Object = {
+        "type": kind,
+        "status": state,
+        "observedGeneration": budget["metadata"].get("generation", 0),
+        "lastTransitionTime": since,
+        "reason": "SufficientPods" if allowed > 0 else "InsufficientPods",
+        "message": "",
+    }
+    return [*(condition for condition in status.get("conditions") or () if condition.get("type") != kind), updated]
+
+
+def _require_current_budget(budget: Object, status: Object) -> None:
+    name = budget["metadata"]["name"]
+    if status.get("observedGeneration", 0) < budget["metadata"].get("generation", 0):
+        raise _build_budget_error(f"The disruption budget {name} is still being processed by the server.", seconds=10)
+    if len(status.get("disruptedPods") or {}) > MAX_DISRUPTED:
+        raise _build_budget_error("DisruptedPods map too big - too many evictions not confirmed by PDB controller")
+
+
+def _build_budget_error(text: str, seconds: int = 0) -> errors.StatusError:
+    message = "Cannot evict pod as it would violate the pod's disruption budget."
+    details: Object = {"causes": [{"reason": "DisruptionBudget", "message": text}], "retryAfterSeconds": seconds}
+    return errors.status(429, "TooManyRequests", message, details)
+
+
+def _is_pod_ready(pod: Object) -> bool:
+    conditions = (pod.get("status") or {}).get("conditions") or ()
+    return any(condition.get("type") == "Ready" and condition.get("status") == "True" for condition in conditions)
+
+
+def _allows_unready_eviction(budget: Object) -> bool:
+    if (budget.get("spec") or {}).get("unhealthyPodEvictionPolicy") == "AlwaysAllow":
+        return True
+    status = budget.get("status") or {}
+    healthy, desired = status.get("currentHealthy", 0), status.get("desiredHealthy", 0)
+    return bool(healthy >= desired > 0)

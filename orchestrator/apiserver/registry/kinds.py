@@ -1,0 +1,77 @@
+"""Kinds that need more of the server than their rules: what is checked or reserved before they are validated."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.meta import rfc3339
+from orchestrator.apiserver.authorization.authorizer import Authorizer
+from orchestrator.apiserver.mirror import ObjectMirror
+from orchestrator.apiserver.registry.allocator import ServiceAllocator
+from orchestrator.apiserver.registry.claim_status import ClaimStatusAuthorizer
+from orchestrator.apiserver.registry.devices import GROUP as DEVICES
+from orchestrator.apiserver.registry.devices import admit_device_write
+from orchestrator.apiserver.registry.ephemeral import forbid_ephemeral_on_create
+from orchestrator.apiserver.registry.escalation import check_binding_escalation, check_role_escalation
+from orchestrator.apiserver.registry.pod_certificates import check_pod_certificate
+from orchestrator.apiserver.registry.services import reserve_service
+from orchestrator.apiserver.registry.signing_requests import GROUP as CERTIFICATES
+from orchestrator.apiserver.registry.signing_requests import check_signing_request, check_trust_bundle
+from orchestrator.apiserver.writes.write import Write
+
+RBAC = "rbac.authorization.k8s.io"
+CERTIFICATE_CHECKS: dict[str, Callable[[Authorizer, Write], None]] = {
+    "CertificateSigningRequest": check_signing_request,
+    "ClusterTrustBundle": check_trust_bundle,
+    "PodCertificateRequest": check_pod_certificate,
+}
+ESCALATION_CHECKS: dict[tuple[str, str], Callable[[Authorizer, Write], None]] = {
+    (RBAC, "Role"): check_role_escalation,
+    (RBAC, "ClusterRole"): check_role_escalation,
+    (RBAC, "RoleBinding"): check_binding_escalation,
+    (RBAC, "ClusterRoleBinding"): check_binding_escalation,
+}
+
+
+class KindChecks:
+    def __init__(self, authorizer: Authorizer, allocator: ServiceAllocator, mirror: ObjectMirror) -> None:
+        self._mirror = mirror
+        self._authorizer = authorizer
+        self._allocator = allocator
+        self.claim_status = ClaimStatusAuthorizer(authorizer)
+
+    def check_write(self, write: Write) -> None:
+        """Run the checks of the written kind. Raises ``StatusError`` for what the caller may not put into such an
+        object."""
+        resource = write.resource
+        if resource.group == CERTIFICATES:
+            CERTIFICATE_CHECKS[resource.kind](self._authorizer, write)
+            return
+        if resource.group == DEVICES:
+            admit_device_write(self._mirror, write)
+            return
+        if write.call.subresource:
+            return
+        grants = ESCALATION_CHECKS.get((resource.group, resource.kind))
+        if grants is not None:
+            grants(self._authorizer, write)
+        elif write.old is None and not resource.group:
+            _prepare_new_core_object(write, resource.kind)
+
+    def reserve_allocations(self, write: Write) -> Callable[[], None] | None:
+        """Reserve a Service's addresses and ports. Returns a function that releases them; None if there are none."""
+        resource = write.resource
+        if resource.kind == "Service" and not resource.group and not write.call.subresource:
+            assert write.new is not None
+            return reserve_service(self._allocator, write.key, write.new, write.old)
+        return None
+
+
+def _prepare_new_core_object(write: Write, kind: str) -> None:
+    obj: Object | None = write.new
+    assert obj is not None
+    if kind == "Pod":
+        forbid_ephemeral_on_create(obj)
+    elif kind == "PersistentVolume":
+        obj["status"] = (obj.get("status") or {}) | {"lastPhaseTransitionTime": rfc3339(write.call.now)}

@@ -1,0 +1,141 @@
+"""``pods/resize``: changes the CPU and memory of containers while they run."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from orchestrator.api.pod.qos import qos_class
+from orchestrator.api.pod.validation import validate_changed_pod
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid
+from orchestrator.apimachinery.meta import MIRROR
+from orchestrator.apimachinery.quantity import Quantity
+from orchestrator.apiserver.admission.limit_ranger import pod_resources
+from orchestrator.apiserver.keys import object_key
+from orchestrator.apiserver.storage import StoreClient, encoded_of
+from orchestrator.apiserver.writes.write import Write
+
+KINDS = ("containers", "initContainers")
+RESIZABLE_FIELDS = ("resources", "resizePolicy")
+"""The fields of a container that a resize may change."""
+COMPUTE = ("cpu", "memory")
+SPEC = Path("spec")
+
+
+def keep_only_resize_changes(obj: Object, old: Object) -> None:
+    """Ignore every change but that of resources. Added, renamed and reordered containers are left to validation."""
+    sent, spec = obj.get("spec") or {}, dict(old["spec"])
+    for kind in KINDS:
+        after, before = sent.get(kind) or [], spec.get(kind) or []
+        if [container.get("name") for container in after] != [container["name"] for container in before]:
+            return
+        if before:
+            spec[kind] = [
+                _copy_resizable_fields(new, old_container) for new, old_container in zip(after, before, strict=True)
+            ]
+    if sent.get("resources"):
+        spec["resources"] = sent["resources"]
+    obj["spec"] = spec
+
+
+def _copy_resizable_fields(new: Object, old: Object) -> Object:
+    unchanged = {key: value for key, value in old.items() if key not in RESIZABLE_FIELDS}
+    return unchanged | {key: new[key] for key in RESIZABLE_FIELDS if key in new}
+
+
+def validate_resize(new: Object, old: Object) -> list[FieldError]:
+    """The errors in a resized pod, with the texts of Kubernetes."""
+    if MIRROR in (old["metadata"].get("annotations") or {}):
+        return [forbidden(Path(""), "static pods cannot be resized")]
+    errors = validate_changed_pod(new, old)
+    old_class = (old.get("status") or {}).get("qosClass") or qos_class(old["spec"])
+    if qos_class(new["spec"]) != old_class:
+        errors.append(invalid(SPEC, old_class, "Pod QOS Class may not change as a result of resizing"))
+    misplaced = list(_validate_container_order(new["spec"], old["spec"]))
+    if misplaced:
+        return [*errors, *misplaced]
+    for kind in KINDS:
+        for position, before in enumerate(old["spec"].get(kind) or ()):
+            errors.extend(_validate_container_resize(new["spec"][kind][position], before, kind, position))
+    if old["spec"].get("resources"):
+        pod_level = new["spec"].get("resources") or {}
+        errors.extend(
+            _validate_none_removed(pod_level, old["spec"]["resources"], SPEC.child("resources"), "pod-level resource")
+        )
+    return errors
+
+
+def _validate_container_order(new: Object, old: Object) -> Iterator[FieldError]:
+    for kind in KINDS:
+        after, before = new.get(kind) or [], old.get(kind) or []
+        place = SPEC.child(kind)
+        if len(after) != len(before):
+            yield forbidden(place, f"{kind} may not be added or removed on resize")
+            continue
+        for position, (container, old_container) in enumerate(zip(after, before, strict=True)):
+            if container.get("name") != old_container["name"]:
+                text = f"{kind} may not be renamed or reordered on resize"
+                yield forbidden(place.index(position).child("name"), text)
+
+
+def _validate_container_resize(new: Object, old: Object, kind: str, position: int) -> Iterator[FieldError]:
+    after, before = new.get("resources") or {}, old.get("resources") or {}
+    place = SPEC.child(kind).index(position)
+    yield from _validate_none_removed(after, before, place.child("resources"), "resource")
+    if _strip_cpu_and_memory(after) != _strip_cpu_and_memory(before):
+        if kind == "containers":
+            yield forbidden(SPEC, "only cpu and memory resources are mutable")
+        else:
+            yield forbidden(place, "only cpu and memory resources for init or sidecar containers are mutable")
+    restarts = any(policy.get("restartPolicy") == "RestartContainer" for policy in new.get("resizePolicy") or ())
+    if after != before and kind == "initContainers" and old.get("restartPolicy") != "Always" and restarts:
+        text = "non-sidecar init containers with a resize policy of RestartContainer cannot be resized"
+        yield forbidden(place, text)
+
+
+def _validate_none_removed(new: Object, old: Object, place: Path, description: str) -> Iterator[FieldError]:
+    for part in ("requests", "limits"):
+        if (old.get(part) or {}).keys() - (new.get(part) or {}).keys():
+            yield forbidden(place.child(part), f"{description} {part} cannot be removed")
+
+
+def _strip_cpu_and_memory(resources: Object) -> Object:
+    remaining: Object = {"claims": resources.get("claims") or []}
+    for part in ("requests", "limits"):
+        remaining[part] = {key: value for key, value in (resources.get(part) or {}).items() if key not in COMPUTE}
+    return remaining
+
+
+async def check_resize_fits_node(storage: StoreClient, write: Write) -> None:
+    """PodResizeValidator: refuses what the node of the pod could never give. Raises Forbidden."""
+    new, old = write.new, write.old
+    if new is None or old is None or new["metadata"].get("generation") == old["metadata"].get("generation"):
+        return
+    name = new["spec"].get("nodeName")
+    if not name:
+        return
+    value = (await storage.get([object_key("", "nodes", "", name)])).values[0]
+    if value is None:
+        raise write.build_forbidden_error(f'node "{name}" not found')
+    allocatable = (encoded_of(value).decode_status().get("allocatable")) or {}
+    requests = pod_resources(new["spec"])["requests"]
+    lacking = [
+        _format_shortage(item, requests[item], allocatable.get(item, "0"))
+        for item in COMPUTE
+        if _exceeds_allocatable(requests, allocatable, item)
+    ]
+    if lacking:
+        error = write.build_forbidden_error(f"node didn't have enough allocatable resources: {'; '.join(lacking)}")
+        error.status["details"]["causes"] = [{"reason": "NodeCapacity"}]
+        raise error
+
+
+def _exceeds_allocatable(requests: Object, allocatable: Object, item: str) -> bool:
+    return item in requests and Quantity.parse(requests[item]) > Quantity.parse(allocatable.get(item, "0"))
+
+
+def _format_shortage(item: str, requested: str, allocatable: str) -> str:
+    """The message for a resource request that exceeds the node's allocatable amount. CPU is given in millicores."""
+    amounts = [Quantity.parse(amount) for amount in (requested, allocatable)]
+    numbers = [amount.milli() if item == "cpu" else amount.value() for amount in amounts]
+    return f"{item}, requested: {numbers[0]}, allocatable: {numbers[1]}"

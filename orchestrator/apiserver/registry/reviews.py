@@ -1,0 +1,184 @@
+"""Reviews: questions about who somebody is and what they may do, answered and never stored."""
+
+from __future__ import annotations
+
+from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.field_selectors import FieldTerm
+from orchestrator.apimachinery.meta import rfc3339
+from orchestrator.apiserver.authentication.authenticator import TokenAuthenticator, Unauthenticated
+from orchestrator.apiserver.authorization.authorizer import Authorizer, add_field_selector
+from orchestrator.apiserver.authorization.rbac import RequestAttributes
+from orchestrator.apiserver.call import Call, body_response
+from orchestrator.apiserver.managed import track_update_ownership
+from orchestrator.apiserver.objects import decode_typed_body
+from orchestrator.apiserver.writes.write import Admit, Operation, WriteAction
+from orchestrator.client.protocol import Identity, Response
+
+
+def decode_review(call: Call, old: Object | None, kinds: ResourceCatalog) -> Object:
+    """The review that the body describes."""
+    resource = call.resource
+    body = decode_typed_body(kinds, call, (resource.group, resource.version, resource.kind))
+    body.setdefault("metadata", {})
+    owned = {"metadata": body["metadata"], "spec": body.get("spec") or {}}
+    track_update_ownership(kinds, call, None, owned)
+    return body
+
+
+REVIEW = WriteAction(Operation.CREATE, decode_review, prepares=False, encodes=False)
+
+
+class ReviewHandler:
+    """Answers all kinds of reviews."""
+
+    def __init__(
+        self, admit: Admit, authenticator: TokenAuthenticator, authorizer: Authorizer, audiences: tuple[str, ...]
+    ) -> None:
+        self._admit = admit
+        self._authenticator = authenticator
+        self._authorizer = authorizer
+        self._audiences = audiences
+
+    async def serve_review(self, call: Call) -> Response:
+        body = await self._admit(call, REVIEW)
+        spec = body.get("spec") or {}
+        match call.resource.kind:
+            case "SubjectAccessReview" | "LocalSubjectAccessReview":
+                status = await self._review_access(call, _read_subject_identity(call, spec), spec)
+            case "SelfSubjectAccessReview":
+                status = await self._review_access(call, call.identity, spec)
+            case "SelfSubjectRulesReview":
+                status = self._review_rules(call.identity, spec)
+            case "SelfSubjectReview":
+                status = {"userInfo": user_info(call.identity)}
+            case _:
+                status = await self._review_token(spec)
+        result: Object = {
+            "kind": call.resource.kind,
+            "apiVersion": call.resource.api_version,
+            "metadata": dict(body["metadata"]),
+            "spec": spec,
+            "status": status,
+        }
+        if call.resource.kind == "SelfSubjectReview":
+            del result["spec"]
+            result["metadata"]["creationTimestamp"] = rfc3339(call.now)
+        return body_response(result, 201, call.warnings)
+
+    async def _review_access(self, call: Call, identity: Identity, spec: Object) -> Object:
+        if bool(spec.get("resourceAttributes")) == bool(spec.get("nonResourceAttributes")):
+            raise _build_invalid_error(
+                call,
+                "spec: Invalid value: null: "
+                "exactly one of nonResourceAttributes or resourceAttributes must be specified",
+            )
+        attributes = _read_review_attributes(spec)
+        reason = await self._authorizer.decide(identity, attributes)
+        if reason is None:
+            denial_reason = self._authorizer.get_denial_reason(identity, attributes)
+            return {"allowed": False, "reason": denial_reason} if denial_reason else {"allowed": False}
+        return {"allowed": True, "reason": reason} if reason else {"allowed": True}
+
+    def _review_rules(self, identity: Identity, spec: Object) -> Object:
+        if not spec.get("namespace"):
+            raise errors.bad_request("no namespace on request")
+        resource: list[Object] = []
+        path: list[Object] = []
+        for rule in self._authorizer.rbac.rules_of(identity, spec["namespace"]):
+            if rule.paths:
+                path.append({"verbs": sorted(rule.verbs), "nonResourceURLs": list(rule.paths)})
+            else:
+                resource_rule: Object = {
+                    "verbs": sorted(rule.verbs),
+                    "apiGroups": sorted(rule.groups),
+                    "resources": sorted(rule.resources),
+                }
+                resource.append(resource_rule | ({"resourceNames": sorted(rule.names)} if rule.names else {}))
+        return {
+            "resourceRules": resource,
+            "nonResourceRules": path,
+            "incomplete": self._authorizer.needs_prepare(identity),
+        }
+
+    async def _review_token(self, spec: Object) -> Object:
+        text = spec.get("token") or ""
+        if not text:
+            raise errors.bad_request("token is required for TokenReview in authentication")
+        wanted = tuple(spec.get("audiences") or self._audiences)
+        try:
+            identity, audiences = await self._authenticator.authenticate(text, wanted)
+        except Unauthenticated as error:
+            return {"error": str(error), "user": {}}
+        return {"authenticated": True, "user": user_info(identity), "audiences": list(audiences)}
+
+
+def _read_subject_identity(call: Call, spec: Object) -> Identity:
+    groups = tuple(spec.get("groups") or ())
+    if not spec.get("user") and not groups:
+        raise _build_invalid_error(
+            call, 'spec.user: Invalid value: "": at least one of user or group must be specified'
+        )
+    if call.namespace and (spec.get("resourceAttributes") or {}).get("namespace") != call.namespace:
+        raise errors.bad_request(f"spec.resourceAttributes.namespace must match namespace: {call.namespace}")
+    return Identity(spec.get("user", ""), groups, spec.get("uid", ""), spec.get("extra") or {}, remote=True)
+
+
+def _read_review_attributes(spec: Object) -> RequestAttributes:
+    path = spec.get("nonResourceAttributes")
+    if path:
+        return RequestAttributes(path.get("verb", ""), path=path.get("path", ""))
+    requested = spec["resourceAttributes"]
+    attributes = RequestAttributes(
+        requested.get("verb", ""),
+        requested.get("group", ""),
+        requested.get("version", ""),
+        requested.get("resource", ""),
+        requested.get("subresource", ""),
+        requested.get("namespace", ""),
+        requested.get("name", ""),
+    )
+    return add_field_selector(attributes, _read_field_selector(requested.get("fieldSelector") or {}))
+
+
+def _read_field_selector(selector: Object) -> str:
+    """The equalities of a review's field selector, which has them as text or as requirements."""
+    terms = [
+        str(FieldTerm(requirement.get("key", ""), requirement["values"][0], equal=True))
+        for requirement in selector.get("requirements") or ()
+        if requirement.get("operator") == "In" and len(requirement.get("values") or ()) == 1
+    ]
+    return selector.get("rawSelector") or ",".join(terms)
+
+
+def _build_invalid_error(call: Call, text: str) -> errors.StatusError:
+    field, _, message = text.partition(": ")
+    details = {
+        "group": call.resource.group,
+        "causes": [{"reason": "FieldValueInvalid", "message": message, "field": field}],
+    }
+    return errors.status(422, "Invalid", f'.{call.resource.group} "" is invalid: {text}', details)
+
+
+def user_info(identity: Identity) -> Object:
+    info: Object = {"username": identity.user}
+    if identity.uid:
+        info["uid"] = identity.uid
+    if identity.groups:
+        info["groups"] = list(identity.groups)
+    if identity.extra:
+        info["extra"] = identity.extra
+    return info
+
+
+KINDS = frozenset(
+    (
+        "SubjectAccessReview",
+        "LocalSubjectAccessReview",
+        "SelfSubjectAccessReview",
+        "SelfSubjectRulesReview",
+        "SelfSubjectReview",
+        "TokenReview",
+    )
+)

@@ -1,0 +1,115 @@
+"""CertificateSigningRequests: records the requesting user, and checks the permission to approve or sign."""
+
+from __future__ import annotations
+
+import base64
+import binascii
+
+from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.field import Path, invalid
+from orchestrator.apimachinery.meta import rfc3339
+from orchestrator.apimachinery.quoting import quote
+from orchestrator.apiserver.authorization.authorizer import Authorizer
+from orchestrator.apiserver.authorization.rbac import SUPERUSERS, RequestAttributes
+from orchestrator.apiserver.writes.write import Write
+from orchestrator.client.protocol import Identity
+from orchestrator.pki.signing import CLIENT, read_request, subject_organizations
+
+GROUP = "certificates.k8s.io"
+DECISIONS = ("Approved", "Denied")
+
+
+def check_signing_request(authorizer: Authorizer, write: Write) -> None:
+    """Completes a new request, or restricts a change to what its subresource is for. Raises ``StatusError``."""
+    obj, old = write.new, write.old
+    assert obj is not None
+    if old is None:
+        _prepare_new_request(write, obj)
+        return
+    old_status = old.get("status") or {}
+    status = obj.get("status") or {}
+    if write.call.subresource == "approval":
+        _require_signer_permission(authorizer, write, "approve", old)
+        obj["status"] = {**old_status, "conditions": status.get("conditions") or []}
+    elif write.call.subresource == "status":
+        decided = [condition for condition in old_status.get("conditions") or () if condition.get("type") in DECISIONS]
+        others = [condition for condition in status.get("conditions") or () if condition.get("type") not in DECISIONS]
+        obj["status"] = {**status, "conditions": [*decided, *others]} if decided or others else status
+        if any(obj["status"].get(key) != old_status.get(key) for key in ("certificate", "conditions")):
+            _require_signer_permission(authorizer, write, "sign", old)
+    else:
+        return
+    _set_condition_times(obj["status"], old_status, rfc3339(write.call.now))
+
+
+def _prepare_new_request(write: Write, obj: Object) -> None:
+    identity, spec = write.call.identity, obj.setdefault("spec", {})
+    for key, value in (
+        ("username", identity.user),
+        ("uid", identity.uid),
+        ("groups", list(identity.groups)),
+        ("extra", dict(identity.extra)),
+    ):
+        spec.pop(key, None)
+        if value:
+            spec[key] = value
+    text = spec.get("request") or ""
+    try:
+        groups = subject_organizations(read_request(base64.b64decode(text)))
+    except (ValueError, binascii.Error) as error:
+        field_error = invalid(Path("spec").child("request"), text, str(error))
+        raise errors.invalid(GROUP, write.resource.kind, write.name, [field_error]) from error
+    if spec.get("signerName") == CLIENT and SUPERUSERS in groups:
+        raise write.build_forbidden_error(f"use of {CLIENT} signer with {SUPERUSERS} group is not allowed")
+
+
+def _require_signer_permission(authorizer: Authorizer, write: Write, verb: str, old: Object) -> None:
+    """Check that the caller may use ``verb`` for the request's signer. Raises Forbidden."""
+    signer = (old.get("spec") or {}).get("signerName") or ""
+    if not may_use_signer(authorizer, write.call.identity, verb, signer):
+        raise write.build_forbidden_error(f"user not permitted to {verb} requests with signerName {quote(signer)}")
+
+
+def may_use_signer(authorizer: Authorizer, identity: Identity, verb: str, signer: str) -> bool:
+    """Whether ``identity`` may approve, sign or attest for a signer, or for all signers of its domain."""
+    names = (signer, f"{signer.partition('/')[0]}/*")
+    return any(
+        authorizer.allows(identity, RequestAttributes(verb, GROUP, "*", "signers", name=name)) is not None
+        for name in names
+    )
+
+
+def check_trust_bundle(authorizer: Authorizer, write: Write) -> None:
+    """Check that a user who publishes a ClusterTrustBundle for a signer may ``attest`` for it. Raises Forbidden."""
+    obj, old = write.new, write.old
+    assert obj is not None
+    signer = (obj.get("spec") or {}).get("signerName") or ""
+    if not signer or (old is not None and _changes_only_gc_fields(obj, old)):
+        return
+    if not may_use_signer(authorizer, write.call.identity, "attest", signer):
+        raise write.build_forbidden_error(f"user not permitted to attest for signerName {quote(signer)}")
+
+
+def _changes_only_gc_fields(obj: Object, old: Object) -> bool:
+    """Whether a write changes only what the garbage collector writes."""
+
+    def strip_gc_fields(bundle: Object) -> Object:
+        hidden = ("ownerReferences", "finalizers", "managedFields", "resourceVersion")
+        return bundle | {"metadata": {key: value for key, value in bundle["metadata"].items() if key not in hidden}}
+
+    return strip_gc_fields(obj) == strip_gc_fields(old)
+
+
+def _set_condition_times(status: Object, old: Object, now: str) -> None:
+    """Sets the times that the conditions lack."""
+    before = {old_condition.get("type"): old_condition for old_condition in old.get("conditions") or ()}
+    updated = []
+    for condition in status.get("conditions") or ():
+        previous = before.get(condition.get("type"))
+        same = previous is not None and previous.get("status") == condition.get("status")
+        changed = previous.get("lastTransitionTime") if same and previous is not None else None
+        times = {"lastUpdateTime": now, "lastTransitionTime": changed or now}
+        updated.append({**times, **{key: value for key, value in condition.items() if value is not None}})
+    if updated:
+        status["conditions"] = updated

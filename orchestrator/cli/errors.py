@@ -1,0 +1,18 @@
+"""The errors of commands. An error is one line that also says what to do next."""
+
+from __future__ import annotations
+
+import sys
+
+
+class CommandError(Exception):
+    """Ends the command: prints the message as one line and exits with ``code``."""
+
+    def __init__(self, message: str, code: int = 1) -> None:
+        super().__init__(message)
+        self.exit_code = code
+
+
+def print_error(message: str, code: int = 1) -> int:
+    print(message, file=sys.stderr)
+    return code

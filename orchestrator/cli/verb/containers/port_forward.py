@@ -1,0 +1,146 @@
+"""``podium port-forward``: forward local ports to a pod, with one WebSocket per connection."""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import sys
+from typing import Any, NamedTuple
+
+from orchestrator.apimachinery.addresses import format_url_host
+from orchestrator.cli.errors import CommandError
+from orchestrator.cli.remote import arguments as words
+from orchestrator.cli.remote import pods as of_pods
+from orchestrator.cli.remote import session as sessions
+from orchestrator.cli.remote.resource import DiscoveredResource
+from orchestrator.cli.remote.session import CommandSession
+
+Object = dict[str, Any]
+DATA, ERROR = 0, 1
+PORT_BYTES = 2
+"""Each channel starts with the port number, little-endian."""
+CHUNK_BYTES = 64 * 1024
+
+
+class PortMapping(NamedTuple):
+    local: int
+    """0 selects a free port."""
+    remote: int
+
+
+def arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("what", help="web-1 · deploy/web · svc/web")
+    parser.add_argument("ports", nargs="+", help="8080:80 · 80 · :80 (a free local port)")
+    parser.add_argument("--address", default="127.0.0.1", help="local address to listen on (default 127.0.0.1)")
+    sessions.add_cluster_arguments(parser)
+
+
+def run(options: argparse.Namespace) -> int:
+    with CommandSession.from_options(options) as session:
+        resource, name = words.select_one_object(session, [options.what], default="pods")
+        target = session.get(resource, name)
+        pod = of_pods.select_pod(session, resource, name)
+        forwards = [parse_port_mapping(text, resource, target, pod) for text in options.ports]
+        path = session.find_resource("pods").build_path(
+            pod["metadata"]["namespace"], pod["metadata"]["name"], "portforward"
+        )
+        asyncio.run(serve_forwards(session, path, forwards, options.address))
+    return 0
+
+
+def parse_port_mapping(text: str, resource: DiscoveredResource, target: Object, pod: Object) -> PortMapping:
+    """Parse ``8080:80``. Resolves a Service's port or a port name to the pod's port number. Raises ``CommandError``."""
+    local, colon, remote = text.rpartition(":")
+    if not colon:
+        local = remote if remote.isdigit() else "0"
+    number = resolve_pod_port(remote, resource, target, pod)
+    if number is None or not (local or "0").isdigit():
+        raise CommandError(f"expected LOCAL:REMOTE such as 8080:80, found {text!r}", code=2)
+    return PortMapping(int(local or 0), number)
+
+
+def resolve_pod_port(remote: str, resource: DiscoveredResource, target: Object, pod: Object) -> int | None:
+    if resource.resource == "services":
+        for port in target["spec"].get("ports") or ():
+            if remote in (str(port["port"]), port.get("name")):
+                remote = str(port.get("targetPort", port["port"]))
+                break
+        else:
+            raise CommandError(f"{resource.format_name(target['metadata']['name'])} has no port {remote}")
+    if remote.isdigit():
+        return int(remote)
+    for container in pod["spec"]["containers"]:
+        for port in container.get("ports") or ():
+            if port.get("name") == remote:
+                return int(port["containerPort"])
+    return None
+
+
+async def serve_forwards(session: CommandSession, path: str, forwards: list[PortMapping], address: str) -> None:
+    servers = []
+    for entry in forwards:
+        servers.append(await start_listener(session, path, entry, address))
+    try:
+        await asyncio.gather(*(server.serve_forever() for server in servers))
+    finally:
+        for server in servers:
+            server.close()
+
+
+async def start_listener(session: CommandSession, path: str, entry: PortMapping, address: str) -> asyncio.Server:
+    async def on_connection(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        print(f"Handling connection for {port}", flush=True)
+        try:
+            await forward_connection(session, path, entry.remote, reader, writer)
+        except CommandError as error:
+            print(error, file=sys.stderr, flush=True)
+        except ConnectionError:
+            pass
+        finally:
+            writer.close()
+
+    try:
+        server = await asyncio.start_server(on_connection, address, entry.local)
+    except OSError as error:
+        raise CommandError(
+            f"cannot listen on {format_url_host(address)}:{entry.local}: {error.strerror}; choose another port"
+        ) from error
+    port = server.sockets[0].getsockname()[1]
+    print(f"Forwarding from {format_url_host(address)}:{port} -> {entry.remote}", flush=True)
+    return server
+
+
+async def forward_connection(
+    session: CommandSession, path: str, port: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+) -> None:
+    """Forward one connection until the pod closes it."""
+    from orchestrator.cli.remote.sockets import V4, open_websocket
+
+    async with open_websocket(session.connection, path, [("ports", str(port))], (V4,)) as socket:
+        sending = asyncio.create_task(send_to_pod(socket, reader), name=f"to {port}")
+        try:
+            await receive_from_pod(socket, writer, port)
+        finally:
+            sending.cancel()
+            await asyncio.gather(sending, return_exceptions=True)
+
+
+async def send_to_pod(socket: Any, reader: asyncio.StreamReader) -> None:
+    """Forward local data to the pod. The protocol has no half-close: after the end the pod can still answer."""
+    while chunk := await reader.read(CHUNK_BYTES):
+        await socket.send_bytes(bytes((DATA,)) + chunk)
+
+
+async def receive_from_pod(socket: Any, writer: asyncio.StreamWriter, port: int) -> None:
+    header_bytes_remaining = {DATA: PORT_BYTES, ERROR: PORT_BYTES}
+    async for message in socket:
+        channel, content = message.data[0], message.data[1:]
+        skip = min(header_bytes_remaining.get(channel, 0), len(content))
+        if skip:
+            header_bytes_remaining[channel] -= skip
+            content = content[skip:]
+        if channel == ERROR and content:
+            raise CommandError(f"port {port}: {content.decode(errors='replace').strip()}")
+        if channel == DATA and content:
+            writer.write(content)
+            await writer.drain()

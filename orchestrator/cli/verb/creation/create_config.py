@@ -1,0 +1,200 @@
+"""``podium create`` for Namespaces, ConfigMaps, Secrets, quotas, disruption budgets and PriorityClasses."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+from base64 import b64encode
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from orchestrator.cli.errors import CommandError
+from orchestrator.cli.verb import pairs
+from orchestrator.cli.verb.creation.create_workloads import ObjectGenerator
+
+Object = dict[str, Any]
+PREEMPTION_POLICIES = ("PreemptLowerPriority", "Never")
+
+
+def add_namespace_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("name")
+
+
+def build_namespace(options: argparse.Namespace) -> Object:
+    return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": options.name}}
+
+
+def add_data_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--from-literal", action="append", default=[], metavar="KEY=VALUE")
+    parser.add_argument(
+        "--from-file", action="append", default=[], metavar="[KEY=]PATH", help="a file, or all files of a folder"
+    )
+    parser.add_argument(
+        "--from-env-file", action="append", default=[], metavar="PATH", help="a file of KEY=VALUE lines"
+    )
+
+
+def add_configmap_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("name")
+    add_data_arguments(parser)
+
+
+def collect_data(options: argparse.Namespace) -> dict[str, bytes]:
+    """The keys and values from the options. Raises ``CommandError`` for a duplicate key or an unreadable file."""
+    values: dict[str, bytes] = {}
+    for argument in options.from_file:
+        key, equals, file_name = argument.partition("=")
+        path = Path(file_name if equals else key)
+        for name, content in read_data_files(path, key if equals else ""):
+            add_unique_key(values, name, content)
+    for file_name in options.from_env_file:
+        for key, value in read_env_file(Path(file_name)):
+            add_unique_key(values, key, value.encode())
+    for argument in options.from_literal:
+        for key, value in pairs.parse_pairs([argument]).items():
+            add_unique_key(values, key, value.encode())
+    return values
+
+
+def read_env_file(path: Path) -> Iterator[tuple[str, str]]:
+    """Reads an environment file as kubectl does: a name without ``=`` gets its value from this process."""
+    try:
+        text = read_file(path).decode("utf-8-sig")
+    except UnicodeDecodeError as error:
+        raise CommandError(
+            f"{path} is not UTF-8 text: byte {error.start + 1} is {error.object[error.start]:#x}"
+        ) from error
+    for line in text.split("\n"):
+        key, equals, value = line.removesuffix("\r").lstrip().partition("=")
+        if key and not key.startswith("#"):
+            yield key, value if equals else os.environ.get(key, "")
+
+
+def add_unique_key(values: dict[str, bytes], key: str, value: bytes) -> None:
+    if key in values:
+        raise CommandError(f"the key {key!r} is given twice", code=2)
+    values[key] = value
+
+
+def read_data_files(path: Path, key: str) -> list[tuple[str, bytes]]:
+    if path.is_dir():
+        if key:
+            raise CommandError(f"{path} is a folder, whose file names become the keys; omit the key {key!r}", code=2)
+        return [(file.name, read_file(file)) for file in sorted(path.iterdir()) if file.is_file()]
+    return [(key or path.name, read_file(path))]
+
+
+def read_file(path: Path) -> bytes:
+    try:
+        return path.read_bytes()
+    except OSError as error:
+        raise CommandError(f"cannot read {path}: {error.strerror}") from error
+
+
+def build_configmap(options: argparse.Namespace) -> Object:
+    manifest: Object = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": options.name}}
+    for key, value in collect_data(options).items():
+        try:
+            manifest.setdefault("data", {})[key] = value.decode()
+        except UnicodeDecodeError:
+            manifest.setdefault("binaryData", {})[key] = b64encode(value).decode()
+    return manifest
+
+
+def add_secret_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("type_word", metavar="TYPE", choices=("generic", "tls", "docker-registry"))
+    parser.add_argument("name")
+    add_data_arguments(parser)
+    parser.add_argument("--type", default="", help="generic: type of the Secret (default Opaque)")
+    parser.add_argument("--cert", type=Path, help="tls: file of the certificate")
+    parser.add_argument("--key", type=Path, help="tls: file of the private key")
+    parser.add_argument("--docker-server", default="https://index.docker.io/v1/")
+    parser.add_argument("--docker-username", default="")
+    parser.add_argument("--docker-password", default="")
+    parser.add_argument("--docker-email", default="")
+
+
+def build_secret(options: argparse.Namespace) -> Object:
+    kind, values = collect_secret_values(options)
+    encoded = {key: b64encode(value).decode() for key, value in values.items()}
+    manifest = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": options.name}, "type": kind}
+    return {**manifest, **({"data": encoded} if encoded else {})}
+
+
+def collect_secret_values(options: argparse.Namespace) -> tuple[str, dict[str, bytes]]:
+    if options.type_word == "generic":
+        return options.type or "Opaque", collect_data(options)
+    if options.type_word == "tls":
+        if options.cert is None or options.key is None:
+            raise CommandError("create secret tls needs --cert and --key", code=2)
+        return "kubernetes.io/tls", {"tls.crt": read_file(options.cert), "tls.key": read_file(options.key)}
+    user, password = options.docker_username, options.docker_password
+    entry = {"username": user, "password": password, "auth": b64encode(f"{user}:{password}".encode()).decode()}
+    if options.docker_email:
+        entry["email"] = options.docker_email
+    document = json.dumps({"auths": {options.docker_server: entry}})
+    return "kubernetes.io/dockerconfigjson", {".dockerconfigjson": document.encode()}
+
+
+def add_quota_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("name")
+    parser.add_argument("--hard", default="", metavar="KEY=AMOUNT,...", help="cpu=1,memory=1Gi,pods=10")
+    parser.add_argument("--scopes", default="", metavar="SCOPE,...", help="count only these pods, such as BestEffort")
+
+
+def build_quota(options: argparse.Namespace) -> Object:
+    hard = pairs.parse_pairs(options.hard.split(",")) if options.hard else {}
+    spec: Object = {"hard": hard, **({"scopes": options.scopes.split(",")} if options.scopes else {})}
+    return {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": options.name}, "spec": spec}
+
+
+def add_disruption_budget_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("name")
+    parser.add_argument("--selector", required=True, metavar="KEY=VALUE,...")
+    parser.add_argument("--min-available", default="")
+    parser.add_argument("--max-unavailable", default="")
+
+
+def build_disruption_budget(options: argparse.Namespace) -> Object:
+    if bool(options.min_available) == bool(options.max_unavailable):
+        raise CommandError("give --min-available or --max-unavailable", code=2)
+    field, text = (
+        ("minAvailable", options.min_available)
+        if options.min_available
+        else ("maxUnavailable", options.max_unavailable)
+    )
+    spec = {
+        "selector": {"matchLabels": pairs.parse_pairs(options.selector.split(","))},
+        field: int(text) if text.isdigit() else text,
+    }
+    return {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": options.name}, "spec": spec}
+
+
+def add_priority_class_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("name")
+    parser.add_argument("--value", type=int, required=True)
+    parser.add_argument("--global-default", action="store_true")
+    parser.add_argument("--description", default="")
+    parser.add_argument("--preemption-policy", choices=PREEMPTION_POLICIES, default=PREEMPTION_POLICIES[0])
+
+
+def build_priority_class(options: argparse.Namespace) -> Object:
+    manifest: Object = {
+        "apiVersion": "scheduling.k8s.io/v1",
+        "kind": "PriorityClass",
+        "metadata": {"name": options.name},
+    }
+    manifest |= {"value": options.value, "globalDefault": options.global_default, "description": options.description}
+    return {**manifest, "preemptionPolicy": options.preemption_policy}
+
+
+GENERATORS: dict[str, ObjectGenerator] = {
+    "namespace": (add_namespace_arguments, build_namespace),
+    "configmap": (add_configmap_arguments, build_configmap),
+    "secret": (add_secret_arguments, build_secret),
+    "quota": (add_quota_arguments, build_quota),
+    "poddisruptionbudget": (add_disruption_budget_arguments, build_disruption_budget),
+    "priorityclass": (add_priority_class_arguments, build_priority_class),
+}

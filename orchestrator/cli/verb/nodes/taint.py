@@ -1,0 +1,95 @@
+"""``podium taint``: ``key=value:NoSchedule`` sets a taint, ``key:NoSchedule-`` and ``key-`` remove it."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Sequence
+from typing import Any
+
+from orchestrator.cli.errors import CommandError
+from orchestrator.cli.remote import session as sessions
+from orchestrator.cli.remote.session import CommandSession
+
+Object = dict[str, Any]
+EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
+
+
+def arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("words", nargs="+", help="node-1 key=value:NoSchedule other-")
+    parser.add_argument("--overwrite", action="store_true", help="allow changing the value of an existing taint")
+    parser.add_argument("-l", "--selector", default="", metavar="LABELS")
+    parser.add_argument("--all", action="store_true", help="all nodes")
+    sessions.add_cluster_arguments(parser)
+
+
+def run(options: argparse.Namespace) -> int:
+    node_names, changes = split_nodes_and_taints(options.words)
+    with CommandSession.from_options(options) as session:
+        resource = session.find_resource("nodes")
+        if not node_names:
+            if not options.all and not options.selector:
+                raise CommandError("which nodes? give names, -l SELECTOR or --all", code=2)
+            node_names = [item["metadata"]["name"] for item in session.list(resource, labels=options.selector)]
+        for name in node_names:
+            node = session.get(resource, name)
+            taints = apply_taint_changes(
+                f"node/{name}", node["spec"].get("taints") or [], changes, overwrite=options.overwrite
+            )
+            revision = node["metadata"]["resourceVersion"]
+            session.patch(
+                resource, name, {"metadata": {"resourceVersion": revision}, "spec": {"taints": taints or None}}
+            )
+            print(f"node/{name} {'untainted' if all(remove for _, remove in changes) else 'tainted'}")
+    return 0
+
+
+def split_nodes_and_taints(args: Sequence[str]) -> tuple[list[str], list[tuple[Object, bool]]]:
+    """Split the arguments into node names and changes. A change is a taint and whether to remove it."""
+    node_names: list[str] = []
+    changes: list[tuple[Object, bool]] = []
+    for arg in args:
+        if arg in ("node", "nodes", "no") and not node_names:
+            continue
+        if ":" not in arg and not arg.endswith("-"):
+            node_names.append(arg.removeprefix("node/"))
+            continue
+        changes.append((parse_taint(arg.removesuffix("-")), arg.endswith("-")))
+    if not changes:
+        raise CommandError("no taint given; key=value:NoSchedule sets, key:NoSchedule- removes", code=2)
+    return node_names, changes
+
+
+def parse_taint(text: str) -> Object:
+    label, colon, effect = text.partition(":")
+    key, _, value = label.partition("=")
+    if colon and effect not in EFFECTS:
+        raise CommandError(f"taint {text!r}: expected one of {', '.join(EFFECTS)}, found {effect!r}", code=2)
+    return {"key": key, **({"value": value} if value else {}), **({"effect": effect} if effect else {})}
+
+
+def apply_taint_changes(
+    title: str, current: Sequence[Object], changes: Sequence[tuple[Object, bool]], *, overwrite: bool
+) -> list[Object]:
+    """The resulting taints.
+
+    Raises ``CommandError`` if a taint exists with another value, or if a taint to remove does not exist.
+    """
+    taints = list(current)
+    for taint, remove in changes:
+        effect = taint.get("effect")
+        matching = [
+            existing
+            for existing in taints
+            if existing["key"] == taint["key"] and effect in (None, existing.get("effect"))
+        ]
+        if remove:
+            if not matching:
+                raise CommandError(f"{title} has no taint {taint['key']}" + (f":{effect}" if effect else ""))
+        elif not effect:
+            raise CommandError(f"taint {taint['key']!r} has no effect; write {taint['key']}:NoSchedule", code=2)
+        elif matching and matching[0].get("value") != taint.get("value") and not overwrite:
+            raise CommandError(f"{title} has taint {taint['key']}:{effect} already; --overwrite changes it")
+        taints = [existing for existing in taints if existing not in matching]
+        if not remove:
+            taints.append(taint)
+    return taints

@@ -1,0 +1,267 @@
+"""Creates the components of one process with their clients, informers and event recorders.
+
+In the daemon's process the API server is a local actor. In a worker process it is an actor on another node, and the
+worker has informers of its own. The components cannot tell the difference.
+"""
+
+from __future__ import annotations
+
+import ssl
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from datetime import UTC, datetime
+from functools import cached_property, partial
+from typing import Any
+
+from actors import Actor, ActorError, ChildSpec, Ref, System
+from orchestrator.api.usage import Usage, UsageProvider
+from orchestrator.apimachinery.encoded import EncodedObject, Object
+from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
+from orchestrator.apiserver.config import ServerConfig
+from orchestrator.apiserver.flags import server_settings
+from orchestrator.apiserver.frontend_messages import ServerRequest
+from orchestrator.apiserver.http.server import HttpServer
+from orchestrator.client.client import Client
+from orchestrator.client.informers import Informers, SpawnInformer
+from orchestrator.client.kinds import Kind
+from orchestrator.client.nodes.isolation import IsolatePod
+from orchestrator.client.protocol import Identity, Target
+from orchestrator.client.recorder import EventRecorder
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.identities import ADMIN_IDENTITY, build_component_identity, build_node_identity
+from orchestrator.cluster.metrics import MeasureNow
+from orchestrator.cluster.network.builder import ClusterNetwork, get_advertise_address
+from orchestrator.cluster.network.dual_stack import get_machine_ipv6_pool
+from orchestrator.cluster.nodes.factory import NodeFactory
+from orchestrator.cluster.placement import CONTROLLERS_BY_PART, KUBELET_PREFIX
+from orchestrator.cluster.specs import build_component_spec
+from orchestrator.cluster.status_report import ReportNow
+from orchestrator.kubelet.node.objects import KUBELET_PORT
+from orchestrator.kubelet.pods.pod import Pod
+from orchestrator.pki.certificates import CertKeyPair, make_ca, make_serving_cert
+from orchestrator.pki.signing import requested_kubelet_user, sign_spec
+from orchestrator.ui.routes import list_ui_routes
+
+MEASURE_SECONDS = 15.0
+"""How long a request for resource usage waits for the stats of all nodes."""
+REPORT_SECONDS = 15.0
+ISOLATE_SECONDS = 5.0
+INGRESS_USER = "system:serviceaccount:kube-system:ingress-controller"
+
+ActorFactory = Callable[[], Actor]
+
+
+class ComponentFactory:
+    """Creates the components of one process.
+
+    ``home`` names the actor system that runs the API server and the event writers. ``client_for`` creates a client for
+    a user.
+    """
+
+    def __init__(
+        self,
+        system: System,
+        config: ClusterConfig,
+        *,
+        home: str,
+        client_for: Callable[[Identity], Client],
+        spawn_informer: SpawnInformer,
+        certificate: str = "",
+        authority: CertKeyPair | None = None,
+        tls: ssl.SSLContext | None = None,
+        front_proxy: FrontProxy | None = None,
+        make_http_server: Callable[..., HttpServer] = HttpServer,
+    ) -> None:
+        self._system = system
+        self._config = config
+        self._home = home
+        self._certificate = certificate
+        self._authority = authority
+        self._tls = tls
+        self._make_http_server = make_http_server
+        self.network = ClusterNetwork(config)
+        self.nodes = NodeFactory(config, system.clock, system.random_for("nodes"), self.network.nameservers)
+        if self.network.contained is not None:
+            self.nodes.use_docker(self.network.contained.engine, self.network.contained.network)
+        self.kubelet_ports: dict[str, int] = {}
+        """The kubelet's HTTPS port for each node that has one. Set before the kubelets are created."""
+        self._spawn_informer = spawn_informer
+        self.client_for = client_for
+        self.server_config = ServerConfig(
+            service_cidr=config.service_cidr,
+            cluster_domain=config.cluster_domain,
+            advertise_address=get_advertise_address(config),
+            advertise_port=config.listen[1] if config.listen else 6443,
+            authority=certificate,
+            joins_updates=not config.etcd_endpoints,
+            several=bool(config.member or config.etcd_endpoints),
+            front_proxy=front_proxy,
+            **server_settings(config.apiserver),
+        )
+        self._factories: dict[str, ActorFactory | None] = {}
+        self._recorders: dict[str, EventRecorder] = {}
+
+    def get_factory(self, part: str) -> ActorFactory | None:
+        """The factory of a component, by its name in ``--place``; a kubelet's is ``kubelet/NODE``.
+
+        Returns None if this cluster has no such component. Whatever a component keeps across restarts is created once,
+        with its factory.
+        """
+        if part not in self._factories:
+            self._factories[part] = self._create_factory(part)
+        return self._factories[part]
+
+    def forget_factory(self, part: str) -> None:
+        """Drop the factory of a component that has ended for good."""
+        del self._factories[part]
+
+    @cached_property
+    def client(self) -> Client:
+        """The administrator's client."""
+        return self.client_for(ADMIN_IDENTITY)
+
+    @cached_property
+    def informers(self) -> Informers:
+        """One informer per kind, shared by all components of the process."""
+        return Informers(self.client, self._spawn_informer)
+
+    @cached_property
+    def measure(self) -> UsageProvider:
+        """A function that returns the resource usage of pods and nodes.
+
+        The function holds only the ref of the metrics collector, so it does not keep this object alive.
+        """
+        collector: Ref[MeasureNow] = self._system.ref("metrics/collector", self._home)
+
+        async def read_usage() -> Usage:
+            """Ask the collector for the usage. The result is empty if the collector does not answer."""
+            try:
+                return await collector.ask(MeasureNow(), MEASURE_SECONDS)
+            except ActorError:
+                return Usage({}, {})
+
+        return read_usage
+
+    def _create_factory(self, part: str) -> ActorFactory | None:
+        match part:
+            case "scheduler":
+                return self._create_scheduler_factory()
+            case "proxy":
+                return self.network.create_proxy_factory(self.informers, self.get_recorder("proxy"))
+            case "dns":
+                return self.network.create_dns_factory(self.informers)
+            case "policies":
+                return self.network.create_enforcer_factory(self.informers, self.get_recorder("proxy"))
+            case "ingress":
+                client = self.client_for(build_component_identity(INGRESS_USER))
+                return self.network.create_ingress_factory(
+                    client, self.informers, self.get_recorder("proxy"), self._issue_ingress_certificate
+                )
+            case "door":
+                return self._create_http_server_factory()
+            case _ if part.startswith(KUBELET_PREFIX):
+                self.nodes.isolate = self._wait_for_pod_isolation if self.get_factory("policies") is not None else None
+                name = part.removeprefix(KUBELET_PREFIX)
+                address = self.network.get_node_address(name)
+                port = self.kubelet_ports.get(name, KUBELET_PORT)
+                client, ipv6 = self.client_for(build_node_identity(name)), self.network.get_node_ipv6(name)
+                return self.nodes.create_kubelet_factory(
+                    name, address, client, self.get_recorder("kubelets"), port, ipv6
+                )
+        return self._create_controller_factory(part)
+
+    async def _wait_for_pod_isolation(self, pod: Pod, addresses: tuple[str, ...]) -> None:
+        """Wait until the NetworkPolicy rules cover a pod. After a timeout the pod starts anyway."""
+        if pod.spec.host_network:
+            return
+        meta = pod.metadata
+        message = IsolatePod(meta.namespace, meta.name, meta.labels or {}, addresses)
+        enforcer: Ref[IsolatePod] = self._system.ref("network/policies", self._home)
+        with suppress(ActorError):
+            await enforcer.ask(message, ISOLATE_SECONDS)
+
+    def _create_scheduler_factory(self) -> ActorFactory:
+        client = self.client_for(build_component_identity("system:kube-scheduler"))
+        recorder = self.get_recorder("scheduler")
+        # Imported late, so that the API server can answer before the scheduler is loaded.
+        from orchestrator.scheduler.actor import Scheduler
+
+        return lambda: Scheduler(client, self.informers, recorder, self._config.scheduler)
+
+    def _create_controller_factory(self, part: str) -> ActorFactory:
+        entry = CONTROLLERS_BY_PART[part]
+        client = self.client_for(entry.identity)
+        recorder = self.get_recorder("controllers")
+        available_options: dict[str, Any] = {
+            "certificate": self._certificate,
+            "base_path": str(self.nodes.claims_folder),
+            "remove_directory": self.nodes.remove_claim,
+            "measure": self.measure,
+            "read_metrics": partial(self._read_aggregated, entry.identity),
+            "sign": partial(sign_spec, self._authority) if self._authority else None,
+            "kubelet_of": requested_kubelet_user,
+            "second_pool": get_machine_ipv6_pool(self._config),
+            "pool": self._config.balancer_pool,
+            "on_loopback": self.network.balancers_on_loopback,
+            "first_port": self.network.read_lowest_port,
+            "enforced": lambda: self.get_factory("policies") is not None,
+        }
+        options = {name: available_options[name] for name in entry.options}
+        return lambda: entry.controller(client, self.informers, recorder, **options)
+
+    async def _read_aggregated(self, identity: Identity, target: Target, query: Mapping[str, str]) -> Object:
+        """Read ``target`` from an aggregated API server as the user ``identity``. Raises ``StatusError``."""
+        from orchestrator.apiserver.aggregation.reading import (
+            read_aggregated_document,  # imported late: few clusters need it
+        )
+
+        return await read_aggregated_document(
+            self._find_api_server(), identity, self.server_config.front_proxy, self._system.clock, target, query
+        )
+
+    def _create_http_server_factory(self) -> ActorFactory | None:
+        if self._config.listen is None:
+            return None
+        host, port = self._config.listen
+        return lambda: self._make_http_server(
+            self._find_api_server(),
+            self.server_config,
+            host=host,
+            port=port,
+            tls=self._tls,
+            report=self._request_status_report,
+            extra_routes=list_ui_routes(self.explain_placement),
+        )
+
+    async def explain_placement(self, key: str, node: str, objects: Mapping[str, Sequence[EncodedObject]]) -> Object:
+        """Explain why the scheduler placed the pod ``key`` on ``node``: see ``scheduler.replay``."""
+        from orchestrator.scheduler.replay import explain_placement
+
+        explanation: Object = await self._system.blocking(explain_placement, self._config.scheduler, key, node, objects)
+        return explanation
+
+    def build_gateway_specs(self, kinds: Sequence[Kind]) -> list[ChildSpec]:
+        """The spec of the Gateway API router, or an empty list while the Gateway API kinds are not defined."""
+        client = self.client_for(build_component_identity(INGRESS_USER))
+        factory = self.network.create_gateway_factory(client, self.informers, self._issue_ingress_certificate, kinds)
+        return [] if factory is None else [build_component_spec(factory, "gateways")]
+
+    def _issue_ingress_certificate(self) -> tuple[bytes, bytes]:
+        """Certificate and key for Ingresses without a Secret, signed by the cluster's CA for localhost."""
+        now = datetime.now(UTC)
+        pair = make_serving_cert(self._authority or make_ca(now), now, ["localhost", "127.0.0.1"])
+        return pair.certificate, pair.key
+
+    async def _request_status_report(self) -> Object:
+        reporter: Ref[ReportNow] = self._system.ref("report", self._home)
+        report: Object = await reporter.ask(ReportNow(), REPORT_SECONDS)
+        return report
+
+    def get_recorder(self, name: str) -> EventRecorder:
+        """The recorder that writes through the event writer ``name``, shared by all its users."""
+        if name not in self._recorders:
+            self._recorders[name] = EventRecorder(self._system.ref(f"events/{name}", self._home))
+        return self._recorders[name]
+
+    def _find_api_server(self) -> Ref[ServerRequest]:
+        return self._system.ref("server/apiserver", self._home)

@@ -1,0 +1,408 @@
+"""The settings of a cluster: one frozen record, filled from the command line, a YAML file or an embedder."""
+
+from __future__ import annotations
+
+import ipaddress
+from dataclasses import dataclass, field, fields, replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from orchestrator.apimachinery.addresses import parse_address_pool, parse_networks
+from orchestrator.cluster.errors import ConfigError
+from orchestrator.store.archive.retention import MIN_BYTES, MIN_SECONDS, ArchiveRetention
+
+if TYPE_CHECKING:
+    from orchestrator.scheduler.configuration import SchedulerConfiguration
+
+RUNTIMES = ("auto", "docker", "cri", "process", "simulated")
+DEFAULT_PORT = 6443
+ETCD_SCHEME = "etcd://"
+MAX_NODES = 20_000
+"""Limit of simulated nodes in one process, far above the largest cluster measured."""
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterConfig:
+    """The settings of a cluster.
+
+    Without ``data_dir`` all state is in memory. Without ``listen`` there is no HTTPS port.
+    """
+
+    data_dir: Path | None = None
+    listen: tuple[str, int] | None = None
+    nodes: int = 1
+    runtime: str = "auto"
+    images: dict[str, list[str]] = field(default_factory=dict)
+    """For the process runtime: the program and arguments that each image name stands for."""
+    registry_mirrors: dict[str, list[str]] = field(default_factory=dict)
+    """For the docker and cri runtimes: for each registry host, the mirrors that are tried before it."""
+    container_runtime_endpoint: str = ""
+    """For the cri runtime: its socket. Empty: that of containerd or CRI-O."""
+    behaviours: list[dict[str, Any]] = field(default_factory=list)
+    """For the simulated runtime: rules for ``kubelet.runtime.behaviour.read_rule``. The first match applies."""
+    service_cidr: str = "10.96.0.0/12"
+    """The address range of Services: one network, or an IPv4 and an IPv6 network separated by a comma (dual stack)."""
+    pod_cidr: str = ""
+    """The address range of pods of the process runtime. Empty: a network of their own if ``kernel`` is set, else
+    loopback addresses. A range in 127.0.0.0/8 always means loopback."""
+    load_balancer_addresses: str = ""
+    """The IPv4 addresses at which other machines reach Services of type LoadBalancer.
+
+    If empty, such a Service uses its cluster IP.
+    """
+    cluster_domain: str = "cluster.local"
+    scheduler: SchedulerConfiguration | None = None
+    """The scheduler's configuration. None selects the default profile with all installed plugins."""
+    member: int = 0
+    """The number of this store member, counted from 1; 0 if the store has only one member."""
+    members: dict[int, str] = field(default_factory=dict)
+    """The addresses (``tcp://host:port``) at which the founding members reach each other, including this one."""
+    store: str = ""
+    """``etcd://HOST:PORT[,HOST:PORT...]``: use an etcd for storage. Empty: use the log in ``data_dir``."""
+    encryption_keys: Path | None = None
+    """A file of keys, created if missing; the first one encrypts Secrets in the log. None: no encryption."""
+    place: dict[str, str] = field(default_factory=dict)
+    """The worker process of each component that runs outside this one. ``composition.placement`` lists the names."""
+    apiserver: dict[str, Any] = field(default_factory=dict)
+    """Settings of the API server by the names of kube-apiserver's flags (``apiserver.flags``)."""
+    kubelet: dict[str, Any] = field(default_factory=dict)
+    """Settings of nodes by the names of KubeletConfiguration (``daemon.kubelet_settings``)."""
+    kubelet_ports: bool | None = None
+    """Whether each node serves the API of its kubelet at an HTTPS port.
+
+    If None, only the real (not simulated) nodes of a daemon serve it.
+    """
+    tls_names: tuple[str, ...] = ()
+    """Further host names and addresses in the certificate of the API server."""
+    joins: bool = False
+    """Whether this member joins an existing group: it has no vote until the group has added it."""
+    history: ArchiveRetention | None = None
+    """How much of the history of changes to record in ``data_dir``.
+
+    If None, only the store's own history is kept. ``podium up`` turns recording on.
+    """
+    node_name: str = ""
+    """The name of this process's only node, if it has joined a cluster (``joining``). If empty, nodes are numbered."""
+    node_address: str = ""
+    """The IP address of the node that ``node_name`` names."""
+    kernel: bool = False
+    """Whether routes and other kernel state may be changed. Only the daemon does this."""
+    faults: bool | None = None
+    """Whether the daemon accepts requests to inject faults. If None, it does so if its nodes are simulated."""
+
+    def __post_init__(self) -> None:
+        if self.place:
+            object.__setattr__(self, "place", placement(self.place))
+        if self.runtime not in RUNTIMES:
+            raise ConfigError("runtime", f"expected one of {', '.join(RUNTIMES)}, found {self.runtime!r}")
+        if self.store and not self.etcd_endpoints:
+            raise ConfigError("store", f"expected etcd://HOST:PORT[,HOST:PORT...], found {self.store!r}")
+        if self.store and self.member:
+            raise ConfigError("store", f"expected no members beside an etcd, found member {self.member}")
+        if not 0 <= self.nodes <= MAX_NODES:
+            raise ConfigError("nodes", f"expected 0 to {MAX_NODES}, found {self.nodes}")
+        if bool(self.member) != bool(self.members) or (self.member and self.member not in self.members):
+            raise ConfigError("members", f"expected them to name member {self.member}, found {sorted(self.members)}")
+        if self.history and self.data_dir is None:
+            raise ConfigError("history", "expected a data directory to record it in")
+        services = _parse_networks("serviceCIDR", self.service_cidr, "10.96.0.0/12", any_order=not self.nodes)
+        pods = _parse_networks("podCIDR", self.pod_cidr, "10.244.0.0/16") if self.pod_cidr else ()
+        if len(pods) > len(services):
+            raise ConfigError("podCIDR", "expected one range, because serviceCIDR has no second one for IPv6")
+
+        self._check_balancer_pool(services)
+
+    def _check_balancer_pool(self, services: tuple[Any, ...]) -> None:
+        try:
+            pool = self.balancer_pool
+        except ValueError:
+            text = f"expected addresses such as 192.168.1.240-192.168.1.250, found {self.load_balancer_addresses!r}"
+            raise ConfigError("loadBalancerAddresses", text) from None
+        if any(
+            service_network.version == 4 and service_network.overlaps(pool_network)
+            for service_network in services
+            for pool_network in pool
+        ):
+            text = f"expected addresses outside of serviceCIDR, found {self.load_balancer_addresses!r}"
+            raise ConfigError("loadBalancerAddresses", text)
+
+    @property
+    def balancer_pool(self) -> tuple[ipaddress.IPv4Network, ...]:
+        return parse_address_pool(self.load_balancer_addresses) if self.load_balancer_addresses else ()
+
+    @property
+    def service_ipv6(self) -> ipaddress.IPv6Network | None:
+        """The IPv6 range of Services; None in a single-stack cluster."""
+        return _find_ipv6_network(self.service_cidr) if "," in self.service_cidr else None
+
+    @property
+    def pod_ipv4(self) -> ipaddress.IPv4Network | None:
+        return ipaddress.IPv4Network(self.pod_cidr.partition(",")[0].strip()) if self.pod_cidr else None
+
+    @property
+    def pod_ipv6(self) -> ipaddress.IPv6Network | None:
+        return _find_ipv6_network(self.pod_cidr) if "," in self.pod_cidr else None
+
+    @property
+    def etcd_endpoints(self) -> list[str]:
+        """The addresses of the etcd in ``store``; empty if the store's own log is used."""
+        return (
+            self.store.removeprefix(ETCD_SCHEME).split(",")
+            if self.store.startswith(ETCD_SCHEME) and self.store != ETCD_SCHEME
+            else []
+        )
+
+
+def _parse_networks(setting: str, text: str, example: str, *, any_order: bool = False) -> tuple[Any, ...]:
+    """Parse one IPv4 network, or an IPv4 and an IPv6 network for dual stack. ``any_order`` allows IPv6 first."""
+    try:
+        networks = parse_networks(text)
+    except ValueError:
+        networks = ()
+    versions = [network.version for network in networks]
+    if versions in ([4], [4, 6]) or (any_order and versions == [6, 4]):
+        return networks
+    dual_stack_hint = "and for dual stack an IPv6 one after a comma"
+    raise ConfigError(setting, f"expected an IPv4 network such as {example}, {dual_stack_hint}, found {text!r}")
+
+
+def _find_ipv6_network(text: str) -> ipaddress.IPv6Network | None:
+    return next((network for network in parse_networks(text) if isinstance(network, ipaddress.IPv6Network)), None)
+
+
+FIELDS_BY_YAML_NAME = {
+    "dataDir": "data_dir",
+    "encryptionKeys": "encryption_keys",
+    "serviceCIDR": "service_cidr",
+    "podCIDR": "pod_cidr",
+    "loadBalancerAddresses": "load_balancer_addresses",
+    "clusterDomain": "cluster_domain",
+    "kubeletPorts": "kubelet_ports",
+    "registryMirrors": "registry_mirrors",
+    "containerRuntimeEndpoint": "container_runtime_endpoint",
+    "tlsSAN": "tls_names",
+}
+"""Settings whose name in the YAML file differs from the field's."""
+
+
+def parse_listen(text: str) -> tuple[str, int]:
+    """Parse ``HOST:PORT``, ``:PORT`` or ``HOST`` (``[::1]:6443`` for IPv6)."""
+    host, colon, port = text.rpartition(":")
+    if not colon or "]" in port:
+        host, port = text, str(DEFAULT_PORT)
+    if not port.isdigit() or not 0 <= int(port) <= 65535:
+        raise ConfigError("listen", f"expected HOST:PORT with a port from 0 to 65535, found {text!r}")
+    return host.strip("[]") or "127.0.0.1", int(port)
+
+
+def load(path: Path, base: ClusterConfig) -> ClusterConfig:
+    """Return ``base`` with the settings of the YAML file at ``path``. Raises ConfigError, whose message names the
+    file."""
+    document = _read_yaml_mapping("config", path)
+    return replace(base, **settings(document, path.parent))
+
+
+def _read_yaml_mapping(setting: str, path: Path) -> dict[str, Any]:
+    import yaml
+
+    try:
+        document = yaml.safe_load(path.read_bytes()) or {}
+    except OSError as error:
+        raise ConfigError(setting, f"cannot read {path}: {error.strerror}") from error
+    except yaml.YAMLError as error:
+        raise ConfigError(setting, f"{path} is not YAML: {' '.join(str(error).split())}") from error
+    if not isinstance(document, dict):
+        raise ConfigError(setting, f"{path}: expected a mapping of settings, found {type(document).__name__}")
+    return document
+
+
+def settings(document: dict[str, Any], folder: Path = Path()) -> dict[str, Any]:
+    """The arguments of ``ClusterConfig`` for a document of settings, with their types checked.
+
+    ``folder`` is the base of relative paths in the document.
+    """
+    fields_by_name = {
+        name: name for name in (f.name for f in fields(ClusterConfig)) if name not in FIELDS_BY_YAML_NAME.values()
+    } | FIELDS_BY_YAML_NAME
+    for internal_field in ("kernel", "node_name", "node_address"):
+        fields_by_name.pop(internal_field)
+    arguments: dict[str, Any] = {}
+    for name, value in document.items():
+        if name not in fields_by_name:
+            raise ConfigError(str(name), f"no such setting; there are {', '.join(sorted(fields_by_name))}")
+        arguments[fields_by_name[name]] = parse_setting(name, value, folder)
+    return arguments
+
+
+def parse_setting(name: str, value: Any, folder: Path) -> Any:
+    if name == "scheduler":
+        return scheduler(value, folder)
+    if name == "listen":
+        return parse_listen(str(value))
+    if name in ("dataDir", "encryptionKeys"):
+        return Path(expect_type(name, value, str)).expanduser()
+    if name == "place":
+        return placement(value)
+    if name == "images":
+        return {image: parse_image_command(image, program) for image, program in expect_type(name, value, dict).items()}
+    if name == "registryMirrors":
+        return {host: parse_mirrors(host, hosts) for host, hosts in expect_type(name, value, dict).items()}
+    if name == "behaviours":
+        return [check_behaviour_rule(number, rule) for number, rule in enumerate(expect_type(name, value, list))]
+    if name == "apiserver":
+        return parse_apiserver_flags(expect_type(name, value, dict), folder)
+    if name == "kubelet":
+        from orchestrator.cluster.kubelet_settings import validate_section
+
+        return validate_section(expect_type(name, value, dict), folder)
+    if name == "tlsSAN":
+        return parse_tls_names(value)
+    if name == "joins":
+        return bool(value)
+    if name in ("kubeletPorts", "faults"):
+        return expect_bool(name, value)
+    if name == "history":
+        return parse_history(value)
+    if name == "members":
+        return {
+            int(number): expect_type(name, address, str) for number, address in expect_type(name, value, dict).items()
+        }
+    return expect_type(name, value, int if name in ("nodes", "member") else str)
+
+
+def parse_tls_names(value: Any) -> tuple[str, ...]:
+    """One host name or address, or a list of them."""
+    names = [value] if isinstance(value, str) else expect_type("tlsSAN", value, list)
+    for name in names:
+        if not isinstance(name, str) or not name or any(character in name for character in " /@"):
+            raise ConfigError("tlsSAN", f"expected a host name or an address, found {name!r}")
+    return tuple(names)
+
+
+def parse_history(value: Any) -> ArchiveRetention | None:
+    """Parse the setting ``history``: ``off``, or how much of the recorded history to keep: ``{"age": "24h", "size":
+    "1Gi"}``."""
+    if value is False or value == "off":  # YAML parses an unquoted ``off`` as False.
+        return None
+    from orchestrator.apimachinery.durations import parse_duration_with_days
+    from orchestrator.apimachinery.quantity import Quantity, QuantityError
+
+    section = expect_type("history", value, dict)
+    unknown = sorted(set(section) - {"age", "size"})
+    if unknown:
+        raise ConfigError(f"history.{unknown[0]}", "no such setting; there are age, size")
+    defaults = ArchiveRetention()
+    try:
+        seconds = parse_duration_with_days(str(section["age"])) if "age" in section else defaults.seconds
+        size = Quantity.parse(section["size"]).value() if "size" in section else defaults.bytes
+    except (ValueError, QuantityError) as error:
+        raise ConfigError("history", f"expected an age such as 24h and a size such as 1Gi: {error}") from error
+    if seconds < MIN_SECONDS:
+        raise ConfigError("history.age", f"expected at least {MIN_SECONDS / 60:.0f}m, found {section['age']}")
+    if size < MIN_BYTES:
+        raise ConfigError("history.size", f"expected at least {MIN_BYTES >> 20}Mi, found {section['size']}")
+    return ArchiveRetention(seconds, size)
+
+
+def scheduler(value: Any, folder: Path) -> SchedulerConfiguration:
+    """Read a KubeSchedulerConfiguration, given directly or as the path of a file relative to ``folder``."""
+    from orchestrator.scheduler import configuration
+    from orchestrator.scheduler.errors import ConfigurationError
+
+    if isinstance(value, str):
+        value = _read_yaml_mapping("scheduler", folder / Path(value).expanduser())
+    try:
+        return configuration.read(expect_type("scheduler", value, dict))
+    except ConfigurationError as error:
+        raise ConfigError(f"scheduler.{error.field}", str(error).removeprefix(f"{error.field}: ")) from error
+
+
+def parse_apiserver_flags(value: dict[str, Any], folder: Path) -> dict[str, Any]:
+    """Read the API server's settings, and check the files that they name."""
+    from orchestrator.apiserver.flags import FlagError, resolve_flags, server_settings
+
+    try:
+        resolved = resolve_flags(value, folder)
+        server_settings(resolved)
+    except FlagError as error:
+        raise ConfigError(f"apiserver.{error.flag}", str(error)) from error
+    return resolved
+
+
+def placement(value: Any) -> dict[str, str]:
+    from orchestrator.cluster.placement import parse_placement, validate_placement
+
+    return parse_placement(value) if isinstance(value, str) else validate_placement(expect_type("place", value, dict))
+
+
+def document(config: ClusterConfig) -> dict[str, Any]:
+    """The document from which ``settings`` recreates ``config`` in another process, except ``kernel``."""
+    optional = {
+        "dataDir": config.data_dir and str(config.data_dir),
+        "listen": config.listen and f"{f'[{host}]' if ':' in (host := config.listen[0]) else host}:{config.listen[1]}",
+        "podCIDR": config.pod_cidr,
+        "loadBalancerAddresses": config.load_balancer_addresses,
+        "registryMirrors": config.registry_mirrors,
+        "containerRuntimeEndpoint": config.container_runtime_endpoint,
+        "scheduler": config.scheduler and config.scheduler.document,
+        "store": config.store,
+        "tlsSAN": list(config.tls_names),
+        "apiserver": config.apiserver,
+        "kubelet": config.kubelet,
+        "encryptionKeys": config.encryption_keys and str(config.encryption_keys.absolute()),
+        "history": config.history and {"age": f"{config.history.seconds}s", "size": config.history.bytes},
+    }
+    return {
+        "nodes": config.nodes, "runtime": config.runtime, "images": config.images, "behaviours": config.behaviours,
+        "serviceCIDR": config.service_cidr, "clusterDomain": config.cluster_domain, "place": config.place,
+        **({"member": config.member, "members": config.members, "joins": config.joins} if config.member else {}),
+        **({} if config.kubelet_ports is None else {"kubeletPorts": config.kubelet_ports}),
+        **({} if config.faults is None else {"faults": config.faults}),
+        **{name: value for name, value in optional.items() if value},
+    }  # fmt: skip
+
+
+def parse_image_command(image: str, program: Any) -> list[str]:
+    if isinstance(program, str):
+        return [program]
+    if isinstance(program, list) and program and all(isinstance(argument, str) for argument in program):
+        return program
+    raise ConfigError(f"images.{image}", f"expected a program or a list of words, found {program!r}")
+
+
+def parse_mirrors(registry: str, hosts: Any) -> list[str]:
+    """Validate the mirrors of a registry and return them as a list. A mirror is a host without a URL scheme."""
+    mirror_hosts = [hosts] if isinstance(hosts, str) else hosts
+    if (
+        isinstance(mirror_hosts, list)
+        and mirror_hosts
+        and all(isinstance(host, str) and host and "://" not in host for host in mirror_hosts)
+    ):
+        return [host.rstrip("/") for host in mirror_hosts]
+    example = "a host such as mirror.example:5000, or a list of them"
+    raise ConfigError(f"registryMirrors.{registry}", f"expected {example}, found {hosts!r}")
+
+
+def check_behaviour_rule(number: int, rule: Any) -> dict[str, Any]:
+    """Check one rule for simulated containers."""
+    from orchestrator.kubelet.runtime.behaviour import read_rule
+
+    name = f"behaviours[{number}]"
+    mapping: dict[str, Any] = expect_type(name, rule, dict)
+    try:
+        read_rule(mapping)
+    except ValueError as error:
+        raise ConfigError(name, str(error)) from error
+    return mapping
+
+
+def expect_bool(name: str, value: Any) -> bool:
+    if not isinstance(value, bool):
+        raise ConfigError(name, f"expected true or false, found {value!r}")
+    return value
+
+
+def expect_type(name: str, value: Any, kind: type) -> Any:
+    if not isinstance(value, kind) or isinstance(value, bool):
+        raise ConfigError(name, f"expected {kind.__name__}, found {value!r}")
+    return value

@@ -1,0 +1,176 @@
+"""Joins several processes to one control plane: the members of the store's Raft group talk over the actors' remoting.
+
+Member N of the store is the actor node ``podium-N``. Every member runs an API server over its own replica of the store.
+The scheduler and the controllers run at one member at a time, elected by a Lease. The Kubernetes nodes of member N are
+named ``node-N-1``, ``node-N-2`` and so on: the name says which member runs the kubelet.
+"""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+from sys import intern
+from typing import NamedTuple, assert_never
+
+from actors import Actor, AskTimeout, Backoff, Down, Ref, Refused, System, Tell, Unpackable
+from actors.remoting.errors import FrameTooLarge
+from actors.remoting.network import Network
+from actors.remoting.security import Security, Tls
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.kubelet.messages import KubeletRequest
+from orchestrator.store.protocol import Get, StoreRequest
+from orchestrator.store.raft.settings import RaftSettings
+from orchestrator.store.replication.group import (
+    ELECTION_TICKS,
+    HEARTBEAT_TICKS,
+    TICK_SECONDS,
+    FromMember,
+    MemberLost,
+    RaftGroup,
+)
+
+STORE_PATH = "server/store"
+QUORUM_SECONDS = 300.0
+"""How long a starting member waits for a majority."""
+ASK_SECONDS = 5.0
+DIAL_BACKOFF = Backoff(initial=0.05, maximum=0.5, factor=2.0, jitter=0.5)
+"""The back-off for reconnecting. It is short, because while a member is missing another loss may cost the quorum."""
+REWATCH_SECONDS = 0.2
+"""The delay between two attempts to reach a lost member."""
+NODE_NAME_PATTERN = re.compile(r"node-(\d+)-\d+")
+
+
+class PeerTransportConfig(NamedTuple):
+    """A transport between members that replaces the default: TCP with the certificates in their data directories."""
+
+    network: Network
+    security: Security
+    tick_seconds: float
+
+
+def format_system_name(member: int) -> str:
+    """The name of a member's actor system. ``member`` is 0 in a cluster that has only one."""
+    return f"podium-{member}" if member else "podium"
+
+
+def format_store_name(config: ClusterConfig) -> str:
+    """The name of this process's store."""
+    return f"member-{config.member}" if config.member else "local"
+
+
+def list_node_names(config: ClusterConfig) -> list[str]:
+    """The Kubernetes nodes that this process runs."""
+    if config.node_name:
+        return [config.node_name]
+    prefix = f"node-{config.member}" if config.member else "node"
+    return [intern(f"{prefix}-{number + 1}") for number in range(config.nodes)]
+
+
+def get_kubelet_ref(system: System, config: ClusterConfig, name: str) -> Ref[KubeletRequest]:
+    """The kubelet of the node ``name``, at whichever member it runs."""
+    match = NODE_NAME_PATTERN.fullmatch(name) if config.member else None
+    return system.ref(f"nodes/{name}", node=format_system_name(int(match[1])) if match else None)
+
+
+class _WatchPeer(Tell, wire_name="orchestrator.composition.membership._Look"):
+    member: int
+
+
+class QuorumGate(Actor):
+    """Delays the components that read the store: this actor's ``start`` returns only when the store answers."""
+
+    def __init__(self, store: Ref[StoreRequest]) -> None:
+        self._store = store
+
+    async def start(self) -> None:
+        """Wait until the store responds. Raises ``Refused`` if no majority of the members starts in time."""
+        deadline = self.context.clock.monotonic() + QUORUM_SECONDS
+        while True:
+            try:
+                await self._store.ask(Get([]), ASK_SECONDS)
+                return
+            except (Refused, AskTimeout, Down):
+                if self.context.clock.monotonic() > deadline:
+                    raise
+                await self.context.clock.sleep(0.2)
+
+
+class PeerMonitor(Actor):
+    """Tells the store as soon as another member's process or store has died, long before a timeout would."""
+
+    def __init__(self, store: Ref[MemberLost], config: ClusterConfig) -> None:
+        self._store = store
+        self._others = [member for member in config.members if member != config.member]
+        self._members: dict[bytes, int] = {}
+
+    async def start(self) -> None:
+        for member in self._others:
+            self._watch_peer(member)
+
+    async def receive(self, message: Down | _WatchPeer) -> None:
+        match message:
+            case Down(ref=ref):
+                member = self._members[ref.address]
+                self._store.tell_nowait(MemberLost(member))
+                self.context.send_after(REWATCH_SECONDS, _WatchPeer(member))
+            case _WatchPeer(member=member):
+                self._watch_peer(member)
+            case _:
+                assert_never(message)
+
+    def _watch_peer(self, member: int) -> None:
+        """Watch the member's store. If the member is not connected, ``Down`` arrives at once."""
+        ref = self.context.system.ref(STORE_PATH, node=format_system_name(member))
+        self._members[ref.address] = member
+        self.context.watch(ref)
+
+
+class RaftPeerSender:
+    """Sends Raft messages to the other members. Messages may be lost: Raft resends what is missing."""
+
+    def __init__(self, system: System) -> None:
+        self._system = system
+        self._stores: dict[int, Ref[FromMember]] = {}
+
+    def send(self, to: int, frame: bytes) -> None:
+        store = self._stores.get(to)
+        if store is None:
+            store = self._stores[to] = self._system.ref(STORE_PATH, node=format_system_name(to))
+        try:
+            # Urgent messages overtake client requests, so a busy leader still sends its heartbeats in time.
+            store.tell_nowait(FromMember(frame), urgent=True)
+        except (FrameTooLarge, Unpackable):
+            return
+
+
+def build_raft_group(
+    system: System, config: ClusterConfig, peering: PeerTransportConfig | None = None
+) -> RaftGroup | None:
+    """The Raft group of this member; None for a cluster of one."""
+    if not config.member:
+        return None
+    jitter = system.random_for(f"jitter of member {config.member}").randrange
+    founders = () if config.joins else tuple(sorted(config.members))
+    settings = RaftSettings(config.member, founders, jitter, ELECTION_TICKS, HEARTBEAT_TICKS)
+    return RaftGroup(settings, RaftPeerSender(system), peering.tick_seconds if peering else TICK_SECONDS)
+
+
+async def connect_to_members(system: System, config: ClusterConfig, peering: PeerTransportConfig | None = None) -> None:
+    """Listen for the other members and connect to them, retrying until each is reached."""
+    if not config.member:
+        return
+    if peering is None:
+        assert config.data_dir is not None, "a member keeps its log on a disk"
+        security: Security = load_member_tls(config.data_dir / "pki", config.member)
+    else:
+        security = peering.security
+    await system.listen(config.members[config.member], security)
+    for member, address in sorted(config.members.items()):
+        if member < config.member:
+            await system.connect(address, security, timeout=None, backoff=DIAL_BACKOFF)
+
+
+def load_member_tls(folder: Path, member: int) -> Tls:
+    """The certificates that ``pki.ensure_member_certificate`` has written."""
+    name = format_system_name(member)
+    return Tls(folder / f"{name}.crt", folder / f"{name}.key", folder / "ca.crt")

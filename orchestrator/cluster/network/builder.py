@@ -1,0 +1,400 @@
+"""Creates the cluster's network: reachable Service addresses, the proxy and DNS.
+
+Clusters of simulated nodes have none of these. Only a daemon with ``config.kernel`` changes the kernel's routes; any
+other daemon on Docker puts the Service addresses into a container (``network_container``).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import ipaddress
+import os
+import shutil
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from actors.log import Log
+from orchestrator.apimachinery.addresses import parse_networks
+from orchestrator.client.informers import Informers
+from orchestrator.client.recorder import EventRecorder
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.errors import ConfigError
+from orchestrator.cluster.host import addresses
+from orchestrator.cluster.membership import list_node_names
+from orchestrator.cluster.network.cleanup import DaemonMarker, remove_orphaned_networks
+from orchestrator.cluster.network.dual_stack import (
+    check_dual_stack_support,
+    enable_ipv6_forwarding,
+    get_node_ipv6_range,
+)
+from orchestrator.cluster.network.nftables_rules import POLICY_RULES, SERVICE_RULES, LazyRulesWriter, release_rules
+from orchestrator.cluster.network.service_range import uses_network_container
+from orchestrator.cluster.owner_labels import compute_owner_hash
+from orchestrator.kubelet.runtime.docker.address import find_address
+from orchestrator.network.dns.resolv import parse_nameservers
+from orchestrator.network.proxy.addresses import LoopbackAddresses, RoutedAddresses, ServiceAddresses
+
+if TYPE_CHECKING:
+    from orchestrator.client.client import Client
+    from orchestrator.client.kinds import Kind
+    from orchestrator.cluster.network.network_container import ContainerServiceAddresses
+    from orchestrator.network.dns.server import DnsServer
+    from orchestrator.network.gateway_api.router import GatewayRouter
+    from orchestrator.network.ingress.router import IngressRouter
+    from orchestrator.network.proxy.actor import ServiceProxy
+    from orchestrator.network.proxy.dnat_installer import NftablesDnatInstaller
+    from orchestrator.network.proxy.nftables.kernel import NftablesTable
+    from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
+    from orchestrator.network.proxy.policy.filter import PodFilter
+
+LOOPBACK, IPV6_LOOPBACK = "127.0.0.1", "::1"
+DNS_HOST_NUMBER = 10
+"""Cluster DNS has the tenth address of the Service range, as with kubeadm."""
+DNS_PORT = 53
+UNPRIVILEGED_DNS_PORT = 5353
+RESOLV_CONF = Path("/etc/resolv.conf")
+UNPRIVILEGED_PORT_START_FILE = Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")
+
+log = Log(name="orchestrator.network")
+
+
+class ClusterNetwork:
+    """The cluster's network on this machine.
+
+    Call ``prepare`` before the proxy starts and ``release`` after it has stopped.
+    """
+
+    def __init__(self, config: ClusterConfig) -> None:
+        self._config = config
+        self._has_real_nodes = config.runtime != "simulated"
+        first = parse_networks(config.service_cidr)[0]
+        self._dns_address = str(first[DNS_HOST_NUMBER])
+        loopback = first[0].is_loopback
+        routed = config.kernel and self._has_real_nodes and not loopback
+        if self._has_real_nodes:
+            check_dual_stack_support(config, routed=routed)
+            host = config.listen[0] if config.listen else ""
+            if ":" in host and host != "::":
+                text = f"pods reach the API by IPv4: expected an IPv4 address, or [::] for both families, found {host}"
+                raise ConfigError("listen", text)
+            if config.load_balancer_addresses and not routed:
+                raise ConfigError("loadBalancerAddresses", "expected a daemon that runs as root and may change routes")
+        self.contained = _create_container_addresses(config) if self._has_real_nodes and not config.kernel else None
+        """The network container, if the cluster has one."""
+        self._sockets = self.contained.sockets if self.contained else None
+        self._addresses: ServiceAddresses = self.contained or (
+            RoutedAddresses(config.service_cidr, str(config.data_dir))
+            if routed
+            else LoopbackAddresses(config.service_cidr)
+        )
+        self._marker = DaemonMarker(config.data_dir) if routed and config.data_dir is not None else None
+        self._reachable = routed or loopback or self.contained is not None
+        self._is_routed = routed
+        self.node_network: ipaddress.IPv4Network | None = None
+        """The range of this machine's node addresses, or None if all nodes use 127.0.0.1. ``prepare`` sets it."""
+        self.node_ipv6_network: ipaddress.IPv6Network | None = None
+        """The IPv6 addresses of this machine's nodes, in dual-stack clusters."""
+        self.pod_interfaces = True
+        """Whether each pod has a network interface of its own. Known once the nodes are prepared."""
+
+    @property
+    def nameservers(self) -> tuple[str, ...]:
+        """The name servers of containers: cluster DNS, if it listens on port 53 and containers reach it."""
+        # Containers cannot reach a name server at a loopback address: each has its own loopback interface.
+        routed = self._is_routed and self._reachable
+        return (self._dns_address,) if self.contained or (routed and self._is_root) else ()
+
+    @property
+    def _is_root(self) -> bool:
+        return os.geteuid() == 0
+
+    async def prepare(self) -> None:
+        if self._marker is not None:
+            await self._clean_orphans_and_mark(self._marker)
+        try:
+            await self._addresses.prepare()
+        except OSError as error:
+            self._reachable = False
+            log.warning("cluster addresses are not reachable from this machine", reason=str(error))
+        if self._has_real_nodes and not self._config.kernel and self.contained is None:
+            _warn_of_missing_container(self._config, reachable=self._reachable)
+        if self._is_routed and not self._config.node_address:
+            await self._prepare_node_addresses()
+        if self._has_real_nodes and self._config.service_ipv6 is not None:
+            try:
+                await asyncio.to_thread(enable_ipv6_forwarding)
+            except OSError as error:
+                raise ConfigError("serviceCIDR", f"IPv6 packets cannot be forwarded: {error}") from error
+
+    async def _clean_orphans_and_mark(self, marker: DaemonMarker) -> None:
+        await remove_orphaned_networks()
+        try:
+            marker.acquire()
+        except OSError as error:
+            log.warning("after a crash the routes of this cluster may remain", reason=str(error))
+
+    async def _prepare_node_addresses(self) -> None:
+        from orchestrator.cluster.network.node_addresses import NodeAddresses
+
+        try:
+            node_addresses = NodeAddresses(str(self._config.data_dir))
+            self.node_network = await node_addresses.prepare()
+            ipv6_range = get_node_ipv6_range(self._config)
+            if ipv6_range is not None:
+                await node_addresses.prepare_ipv6(
+                    [str(ipv6_range[index + 1]) for index in range(len(list_node_names(self._config)))]
+                )
+                self.node_ipv6_network = ipv6_range
+        except OSError as error:
+            log.warning("all nodes have the address 127.0.0.1", reason=str(error))
+
+    def get_node_address(self, name: str) -> str:
+        """The address of a node of this machine. Call it after ``prepare``."""
+        if self.node_network is None:
+            gateway = self.contained.gateway if self.contained else ""
+            return self._config.node_address or gateway or LOOPBACK
+        return str(self.node_network[list_node_names(self._config).index(name) + 1])
+
+    def get_node_ipv6(self, name: str) -> str:
+        """The IPv6 address of a node of this machine; "" in a cluster with one IP family."""
+        if self._config.service_ipv6 is None:
+            return ""
+        if self._config.node_address and self._config.pod_ipv6 is not None:
+            return str(self._config.pod_ipv6[1])  # the bridge's address, to which other machines have a route
+        if self.node_ipv6_network is None:
+            return IPV6_LOOPBACK
+        return str(self.node_ipv6_network[list_node_names(self._config).index(name) + 1])
+
+    @property
+    def reachable(self) -> bool:
+        """Whether programs and pods on this machine reach Service addresses. Known after ``prepare``."""
+        return self._reachable
+
+    @property
+    def balancers_on_loopback(self) -> bool:
+        """Whether load balancers need loopback addresses, because only pods can reach the ClusterIPs."""
+        return self.contained is not None and not self.contained.gateway
+
+    def read_lowest_port(self) -> int:
+        """The lowest port at which this process may listen."""
+        if not self._has_real_nodes or self._is_root:
+            return 0
+        try:
+            return int(UNPRIVILEGED_PORT_START_FILE.read_text())
+        except OSError:
+            return 1024
+
+    def adopt_settings(
+        self, reachable: bool, node_network: str, pod_interfaces: bool = True, node_ipv6_network: str = ""
+    ) -> None:
+        """Used in a worker process: adopts the network settings that the daemon's process has determined."""
+        self.pod_interfaces = pod_interfaces
+        self._reachable = reachable
+        if self.contained is not None:
+            self.contained.enable_pod_access()
+        self.node_network = ipaddress.IPv4Network(node_network) if node_network else None
+        self.node_ipv6_network = ipaddress.IPv6Network(node_ipv6_network) if node_ipv6_network else None
+
+    async def release(self, *, keep: bool = False) -> None:
+        """Undo the changes to the machine's network. ``keep`` leaves the NetworkPolicy rules for running pods."""
+        if self._config.kernel and self._config.data_dir is not None:
+            await release_rules(self._config.data_dir, keep=keep)
+        if self._reachable:
+            await self._addresses.release()
+        if self.node_network is not None:
+            from orchestrator.cluster.network.node_addresses import NodeAddresses
+
+            await NodeAddresses(str(self._config.data_dir)).release()
+        if self._marker is not None and not keep:
+            self._marker.remove()
+
+    def create_proxy_factory(self, informers: Informers, recorder: EventRecorder) -> Callable[[], ServiceProxy] | None:
+        """The factory of the proxy. One proxy serves all nodes, because their addresses are this machine's."""
+        if not self._has_real_nodes:
+            return None
+        from orchestrator.network.proxy.actor import (
+            ServiceProxy,  # imported late, because simulated clusters need none of it
+        )
+        from orchestrator.network.proxy.service_ports import ProxyLocation
+        from orchestrator.network.proxy.userspace import UserspaceDataplane
+
+        names = list_node_names(self._config)
+        nodes = [(name, self.get_node_address(name)) for name in names]
+        if self._config.service_ipv6 is not None:
+            nodes += [(name, self.get_node_ipv6(name)) for name in names]
+        place = ProxyLocation(
+            node_addresses=self.list_external_addresses() + self.list_external_ipv6(), nodes=tuple(nodes)
+        )
+
+        def create_proxy() -> ServiceProxy:
+            return ServiceProxy(
+                informers,
+                recorder,
+                place,
+                lambda random, clock: UserspaceDataplane(random, clock.monotonic, self._sockets),
+                self._create_rules_writer(SERVICE_RULES, _create_pod_translator),
+                self._addresses,
+                self._config.balancer_pool,
+                self._sockets,
+            )
+
+        return create_proxy
+
+    def _create_rules_writer(self, name: str, make: Callable[[NftablesTable], Any]) -> LazyRulesWriter | None:
+        """A lazily created writer for an nftables table; None if nftables cannot be used, or pods have no interface."""
+        data_dir = self._config.data_dir
+        allowed = self._has_real_nodes and self._config.kernel and self.pod_interfaces
+        if not allowed or data_dir is None or shutil.which("nft") is None:
+            return None
+
+        def create_writer() -> Any:
+            from orchestrator.network.proxy.nftables.kernel import NftablesTable
+
+            return make(NftablesTable(f"{name}{compute_owner_hash(data_dir)}", data_dir))
+
+        return LazyRulesWriter(data_dir, create_writer)
+
+    def create_enforcer_factory(
+        self, informers: Informers, recorder: EventRecorder
+    ) -> Callable[[], NetworkPolicyEnforcer] | None:
+        """The factory of the actor that enforces NetworkPolicies, where this daemon may and can do that."""
+        filter_ = self._create_rules_writer(POLICY_RULES, _create_pod_filter)
+        if filter_ is None:
+            return None
+
+        def create_enforcer() -> NetworkPolicyEnforcer:
+            from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
+
+            return NetworkPolicyEnforcer(informers, recorder, filter_)
+
+        return create_enforcer
+
+    def create_ingress_factory(
+        self,
+        client: Client,
+        informers: Informers,
+        recorder: EventRecorder,
+        default_pair: Callable[[], tuple[bytes, bytes]],
+    ) -> Callable[[], IngressRouter] | None:
+        """The factory of the Ingress router, which listens at the same addresses as NodePorts."""
+        if not self._has_real_nodes:
+            return None
+        addresses = self.list_external_addresses() + self.list_external_ipv6()
+
+        def create_router() -> IngressRouter:
+            from orchestrator.network.ingress.router import IngressRouter
+
+            return IngressRouter(client, informers, recorder, addresses, default_pair)
+
+        return create_router
+
+    def create_gateway_factory(
+        self,
+        client: Client,
+        informers: Informers,
+        default_pair: Callable[[], tuple[bytes, bytes]],
+        kinds: Sequence[Kind],
+    ) -> Callable[[], GatewayRouter] | None:
+        """The factory of the router for Gateway API; None while its kinds are not defined."""
+        if not self._has_real_nodes:
+            return None
+        from orchestrator.network.gateway_api.router import GatewayRouter, find_required_kinds
+
+        gateway_kinds = find_required_kinds(kinds)
+        if gateway_kinds is None:
+            return None
+        # If nodes have their own addresses, the last outside address is a node's, which pods can reach.
+        address, ipv6 = self.list_external_addresses()[-1], next(reversed(self.list_external_ipv6()), "")
+        return lambda: GatewayRouter(client, informers, gateway_kinds, address, default_pair, ipv6)
+
+    def list_external_addresses(self) -> tuple[str, ...]:
+        """The addresses at which NodePorts and Ingresses listen: loopback, the API server's, and each node's."""
+        nodes = (self.get_node_address(name) for name in list_node_names(self._config))
+        return tuple(dict.fromkeys((LOOPBACK, get_advertise_address(self._config), *nodes)))
+
+    def list_external_ipv6(self) -> tuple[str, ...]:
+        """The IPv6 counterpart of ``list_external_addresses``, for dual-stack clusters."""
+        if self._config.service_ipv6 is None:
+            return ()
+        machine_address = addresses.ipv6_address() if listens_on_all_addresses(self._config) else ""
+        nodes = (self.get_node_ipv6(name) for name in list_node_names(self._config))
+        return tuple(dict.fromkeys(filter(None, (IPV6_LOOPBACK, machine_address, *nodes))))
+
+    def create_dns_factory(self, informers: Informers) -> Callable[[], DnsServer] | None:
+        if not self._has_real_nodes or not self._reachable:
+            return None
+        from orchestrator.network.dns.server import DnsServer
+
+        upstream = _read_upstream_nameservers(self._dns_address)
+        port = DNS_PORT if self._is_root or self.contained else UNPRIVILEGED_DNS_PORT
+        domain, host, sockets = self._config.cluster_domain, self._dns_address, self._sockets
+        return lambda: DnsServer(informers, domain=domain, host=host, port=port, upstream=upstream, sockets=sockets)
+
+
+def _create_container_addresses(config: ClusterConfig) -> ContainerServiceAddresses | None:
+    if not uses_network_container(config) or not _has_docker(config):
+        return None
+    from orchestrator.cluster.network.network_container import ContainerServiceAddresses
+
+    return ContainerServiceAddresses(config)
+
+
+def _has_docker(config: ClusterConfig) -> bool:
+    """Whether pods run on an engine that has a socket on this machine."""
+    with suppress(ValueError):
+        return config.runtime in ("auto", "docker") and find_address().is_usable()
+    return False
+
+
+def _warn_of_missing_container(config: ClusterConfig, *, reachable: bool) -> None:
+    if config.listen is None and not config.node_name:
+        return  # an embedded cluster
+    if _has_docker(config):
+        remedy = "run the daemon as root"
+        if not config.member and not config.node_name:
+            remedy += ", or reset the cluster; it needs an engine of this machine and a free range"
+        log.warning("pods reach neither Services nor DNS", range=config.service_cidr, remedy=remedy)
+    elif not reachable and uses_network_container(config):
+        log.warning("the addresses of Services need Docker, with which they were chosen", range=config.service_cidr)
+
+
+def get_advertise_address(config: ClusterConfig) -> str:
+    """The address that other programs use for the API server.
+
+    This is its listening address. If it listens on all addresses, it is the machine's first external address.
+    """
+    with suppress(ValueError):
+        address = ipaddress.ip_address(config.listen[0] if config.listen else "")
+        return str(address) if not address.is_unspecified else addresses.external_address() or LOOPBACK
+    return LOOPBACK
+
+
+def listens_on_all_addresses(config: ClusterConfig) -> bool:
+    """Whether the API server listens at all addresses of the machine."""
+    with suppress(ValueError):
+        return ipaddress.ip_address(config.listen[0] if config.listen else "").is_unspecified
+    return False
+
+
+def _create_pod_filter(table: NftablesTable) -> PodFilter:
+    from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
+    from orchestrator.network.proxy.policy.filter import PodFilter
+
+    return PodFilter(table, BridgeNetfilter())
+
+
+def _create_pod_translator(table: NftablesTable) -> NftablesDnatInstaller:
+    from orchestrator.network.proxy.dnat_installer import NftablesDnatInstaller
+    from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
+
+    return NftablesDnatInstaller(table, BridgeNetfilter())
+
+
+def _read_upstream_nameservers(cluster_dns: str) -> list[str]:
+    """The name servers of this machine, without the cluster's own."""
+    try:
+        return [server for server in parse_nameservers(RESOLV_CONF.read_text()) if server != cluster_dns]
+    except OSError:
+        return []

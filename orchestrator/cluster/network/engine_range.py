@@ -1,0 +1,85 @@
+"""The address range of a Docker network that has both the Services and the pods of a daemon without root.
+
+Services have one half of it, pods the other. It is chosen at the first start, before the event loop runs. Blocking.
+"""
+
+from __future__ import annotations
+
+import http.client
+import ipaddress
+import json
+import os
+import socket
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.owner_labels import compute_owner_hash
+from orchestrator.kubelet.runtime.docker.address import find_address
+
+RESPONSE_TIMEOUT_SECONDS = 30.0
+ROUTES_PATH = Path("/proc/net/route")
+
+
+class UsedRanges(NamedTuple):
+    """Address ranges in use. ``own`` is that of a network left by a deleted cluster with the same data directory."""
+
+    used: list[ipaddress.IPv4Network]
+    own: ipaddress.IPv4Network | None = None
+
+    def is_free(self, network: ipaddress.IPv4Network) -> bool:
+        return network == self.own or not any(map(network.overlaps, self.used))
+
+
+def query_used_ranges(config: ClusterConfig) -> UsedRanges | None:
+    """The address ranges of the Docker engine's networks and of this machine's routes.
+
+    Returns None unless pods run on an engine that shares its kernel and files with this process. That rules out Docker
+    Desktop, and the engine of a container in which this process runs.
+    """
+    try:
+        address = find_address()
+        if config.runtime not in ("auto", "docker") or not address.is_usable():
+            return None
+        info, machine = _get_engine_json(str(address.socket), "/info"), os.uname()
+        if (info["Name"], info["KernelVersion"]) != (machine.nodename, machine.release):
+            return None
+        return parse_used_ranges(
+            _get_engine_json(str(address.socket), "/networks"),
+            ROUTES_PATH.read_text(),
+            compute_owner_hash(config.data_dir),
+        )
+    except (OSError, ValueError, http.client.HTTPException):
+        return None
+
+
+def parse_used_ranges(networks: list[Any], routes: str, cluster: str) -> UsedRanges:
+    """Collect the ranges in use from the engine's list of ``networks`` and the text of ``/proc/net/route``. Pure."""
+    from orchestrator.kubelet.runtime.docker.pod_network import network_name
+    from orchestrator.network.proxy.nftables.bridges import parse_routes
+
+    used = [
+        network for network, _ in parse_routes(routes.splitlines(), []) if isinstance(network, ipaddress.IPv4Network)
+    ]
+    own = None
+    for docker_network in networks:
+        for ipam_config in docker_network["IPAM"].get("Config") or ():
+            if "." in ipam_config.get("Subnet", ""):
+                used.append(ipaddress.IPv4Network(ipam_config["Subnet"], strict=False))
+                own = used[-1] if docker_network["Name"] == network_name(cluster) else own
+    return UsedRanges(used, own)
+
+
+def _get_engine_json(path: str, target: str) -> Any:
+    connection = http.client.HTTPConnection("localhost")
+    connection.sock = socket.socket(socket.AF_UNIX)
+    try:
+        connection.sock.settimeout(RESPONSE_TIMEOUT_SECONDS)
+        connection.sock.connect(path)
+        connection.request("GET", target)
+        response = connection.getresponse()
+        if response.status != http.HTTPStatus.OK:
+            raise ValueError(f"{target}: expected 200, found {response.status}")
+        return json.load(response)
+    finally:
+        connection.close()

@@ -1,0 +1,77 @@
+"""Gives the Service addresses to a helper container, the network container.
+
+A daemon on Docker needs this if it is not permitted to change the machine's network.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import ipaddress
+from contextlib import suppress
+from functools import cached_property
+
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.errors import ConfigError
+from orchestrator.cluster.network.service_range import is_local_address
+from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY, compute_owner_hash
+from orchestrator.kubelet.runtime.docker.engine import DockerEngine
+from orchestrator.kubelet.runtime.docker.network_container import NetworkContainer
+from orchestrator.kubelet.runtime.docker.pod_network import network_for_service_range
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.network.routes.connection_redirect import ConnectionRedirector
+from orchestrator.network.routes.sockets import ContainerSockets
+
+START_SECONDS = 15.0
+"""How long startup waits for the network container when pods can be reached only through it."""
+
+
+class ContainerServiceAddresses:
+    """The ``ServiceAddresses`` of a daemon that uses the network container.
+
+    The daemon's nodes share ``engine``, and their pods are in ``network``.
+    """
+
+    def __init__(self, config: ClusterConfig) -> None:
+        assert config.data_dir is not None
+        self.cidr = config.service_cidr
+        services, path = ipaddress.IPv4Network(self.cidr), config.data_dir / NETWORK_DIRECTORY / "socket"
+        self.engine = DockerEngine()
+        self.network = network_for_service_range(compute_owner_hash(config.data_dir), services)
+        self.sockets = ContainerSockets(path, services)
+        self._detour: ConnectionRedirector | None = None
+        self._container = NetworkContainer(
+            self.engine, compute_owner_hash(config.data_dir), self.network, services=services, path=path
+        )
+
+    async def prepare(self) -> None:
+        """Start the network container. Raises ``ConfigError`` if the engine cannot create the cluster's network."""
+        try:
+            await self._container.start()
+        except RuntimeFailure as failure:
+            text = f"Docker cannot create the cluster's network {self.network.range}: {failure.message}"
+            raise ConfigError("runtime", text) from None
+        self.enable_pod_access()
+        if not self.gateway:  # Probes of running pods would fail without the container.
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self.sockets.wait_running(), START_SECONDS)
+
+    def enable_pod_access(self) -> None:
+        """Let this process connect to pods even if the machine cannot. Call it once the network exists."""
+        if not self.gateway:
+            self._detour = ConnectionRedirector(asyncio.get_running_loop(), self.network.range, self.sockets)
+
+    @cached_property
+    def gateway(self) -> str:
+        """This machine's address in the Docker network; "" if it has none, as with rootless engines. Known after
+        ``prepare``."""
+        address = str(self.network.gateway)
+        return address if is_local_address(address) else ""
+
+    async def set_extra_addresses(self, addresses: object) -> None:
+        raise OSError(f"without root, Services need addresses in {self.cidr}")
+
+    async def release(self) -> None:
+        if self._detour is not None:
+            self._detour.close()
+            self._detour = None
+        await self._container.stop()

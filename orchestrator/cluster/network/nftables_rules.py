@@ -1,0 +1,47 @@
+"""Creates a cluster's nftables writers on demand, and removes its nftables rules."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+from actors.log import Log
+
+RULES_DIRECTORY = "nftables"
+"""A subdirectory of the data directory. If it exists, the cluster may have nftables tables in the kernel."""
+
+POLICY_RULES = "podium-policies-"
+SERVICE_RULES = "podium-services-"
+"""The name prefixes of the cluster's nftables tables. The cluster's identity follows the prefix."""
+
+log = Log(name="orchestrator.network")
+
+
+class LazyRulesWriter:
+    """Creates the writer of kernel rules lazily: when the first rules are needed, or a killed daemon left some."""
+
+    def __init__(self, data_dir: Path, make: Callable[[], Any]) -> None:
+        self._folder = data_dir / RULES_DIRECTORY
+        self._create_writer = make
+        self._writer: Any = None
+
+    async def install_rules(self, wanted: Any, *extra: Any) -> None:
+        if self._writer is None:
+            if not wanted and not self._folder.exists():
+                return
+            self._writer = self._create_writer()
+        await self._writer.put(wanted, *extra)
+
+
+async def release_rules(data_dir: Path, *, keep: bool = False) -> None:
+    """Remove the cluster's nftables tables, if it has any. With ``keep``, the NetworkPolicy rules remain."""
+    if not (data_dir / RULES_DIRECTORY).exists():
+        return
+    from orchestrator.network.proxy.errors import RulesError
+    from orchestrator.network.proxy.nftables.kernel import remove_tables
+
+    try:
+        await remove_tables(data_dir, keep_prefix=POLICY_RULES if keep else "")
+    except RulesError as error:
+        log.warning("rules remain in the kernel", reason=str(error))

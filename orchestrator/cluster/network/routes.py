@@ -1,0 +1,43 @@
+"""Maintains the routes between this machine's pods and the pods of other machines that have joined."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection
+from functools import partial
+
+from actors import ChildSpec
+from orchestrator.cluster.components import ComponentFactory
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.specs import build_component_spec
+from orchestrator.network.routes.actor import NodeRouter
+from orchestrator.network.routes.kernel import KernelRoutes
+
+
+def build_router_specs(
+    components: ComponentFactory, config: ClusterConfig, own: Collection[str], server: str
+) -> list[ChildSpec]:
+    """The spec of the ``NodeRouter`` actor, to which ``own`` and ``server`` are passed.
+
+    The list is empty if the pods have no addresses that other machines could reach.
+    """
+    kernel = _create_kernel_routes(components, config)
+    if kernel is None:
+        return []
+    return [build_component_spec(partial(NodeRouter, components.informers, own, server, kernel.replace), "routes")]
+
+
+async def release_routes(components: ComponentFactory, config: ClusterConfig) -> None:
+    """Remove the routes, unless pods continue to run and need them."""
+    kernel = None if components.nodes.keep_containers else _create_kernel_routes(components, config)
+    if kernel is not None:
+        await asyncio.to_thread(kernel.replace, {})
+
+
+def _create_kernel_routes(components: ComponentFactory, config: ClusterConfig) -> KernelRoutes | None:
+    networks, bridge = components.nodes.pod_networks, components.nodes.pod_bridge
+    if not networks or not bridge:
+        return None
+    ipv6_network = components.nodes.pod_ipv6_network
+    authority = components.server_config.authority
+    return KernelRoutes(str(config.data_dir), str(networks[0]), bridge, authority, str(ipv6_network or ""))

@@ -1,0 +1,107 @@
+"""The nodes of other machines that have joined this cluster: an actor answers for the kubelet of each."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Collection, Iterable
+from typing import assert_never
+
+from actors import Actor, Tell
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.client.cache import Cache
+from orchestrator.client.client import Client
+from orchestrator.client.errors import TransportError
+from orchestrator.client.informers import Informers
+from orchestrator.client.kinds import NODES
+from orchestrator.client.messages import Enqueue
+from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION, NETWORKS_ANNOTATION
+from orchestrator.client.view import View
+from orchestrator.cluster.nodes.join_record import write_join_record
+
+RETRY_SECONDS = 1.0
+
+
+class SyncJoinRecord(Tell, wire_name="orchestrator.composition.machines.Note"):
+    """Tells ``JoinedNodeManager`` to write the changes concerning other machines to the API."""
+
+
+class JoinedNodeManager(Actor):
+    """Keeps a proxy actor running for the kubelet of each node on another machine.
+
+    ``joined`` are the nodes that have such an actor. ``begin`` and ``end`` start and stop one, and update ``joined``.
+
+    ``networks`` returns the address ranges of this machine. As soon as another machine joins, they are written to this
+    machine's nodes (``own``).
+    """
+
+    def __init__(
+        self,
+        informers: Informers,
+        client: Client,
+        own: Collection[str],
+        networks: Callable[[], str],
+        joined: Collection[str],
+        begin: Callable[[str], Awaitable[None]],
+        end: Callable[[str], Awaitable[None]],
+    ) -> None:
+        self._informers = informers
+        self._client = client
+        self._local_nodes = own
+        self._get_networks = networks
+        self._joined = joined
+        self._start_proxy = begin
+        self._stop_proxy = end
+        self._networks_published = False
+        self._cache: Cache
+
+    async def start(self) -> None:
+        own, joined = self._local_nodes, self._joined
+
+        def select_changed_nodes(old: View | None, new: View | None) -> Iterable[str]:
+            if new is None:
+                return (old.name,) if old is not None and old.name in joined else ()
+            return (
+                (new.name,)
+                if new.name not in own and new.name not in joined and KUBELET_AUTHORITY_ANNOTATION in new.annotations
+                else ()
+            )
+
+        self._cache = await self._informers.subscribe(NODES, self.context.ref, select_changed_nodes)
+        self.context.ref.tell_nowait(
+            SyncJoinRecord()
+        )  # A node may have been deleted while this process was not running.
+
+    async def receive(self, message: Enqueue | SyncJoinRecord) -> None:
+        match message:
+            case Enqueue(keys=names):
+                for name in names:
+                    await self._sync_node(name)
+                await self._sync_join_record()
+            case SyncJoinRecord():
+                await self._sync_join_record()
+            case _:
+                assert_never(message)
+
+    async def _sync_node(self, name: str) -> None:
+        if self._cache.get_key(name) is None:
+            if name in self._joined:
+                await self._stop_proxy(name)
+        elif name not in self._joined:
+            await self._start_proxy(name)
+
+    async def _sync_join_record(self) -> None:
+        try:
+            await self._informers.synced(NODES)
+            nodes = {view.name for view in self._cache.list() if KUBELET_AUTHORITY_ANNOTATION in view.annotations}
+            await write_join_record(self._client, nodes, self.context.clock.time())
+            if nodes and not self._networks_published:
+                await self._publish_networks()
+        except (StatusError, TransportError) as failure:
+            self.context.log.warning("the record of other machines is not current", reason=str(failure))
+            self.context.send_after(RETRY_SECONDS, SyncJoinRecord())
+
+    async def _publish_networks(self) -> None:
+        """Annotate this machine's Nodes with its address ranges, so that other machines can add routes to them."""
+        change = {"metadata": {"annotations": {NETWORKS_ANNOTATION: self._get_networks()}}}
+        for name in list(self._local_nodes):
+            await self._client.patch(NODES, name, document=change)
+        self._networks_published = True

@@ -1,0 +1,106 @@
+"""Stops the pods of the nodes of this process when the cluster stops, and removes their containers."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from actors import ActorError, Clock, Ref
+from actors.log import Log
+from actors.patterns.many import ask_many
+from orchestrator.kubelet.messages import StopPods
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.runtime import RunState, Runtime
+
+POLL_SECONDS = 0.1
+REPLY_SECONDS = 5.0
+"""How long a kubelet may take to say which pods still run."""
+KILL_SECONDS = 3.0
+"""The extra time that kubelets get, after the deadline for stopping pods, to kill the remaining containers."""
+SIGNAL_SECONDS = 3.0
+"""Time between the stop signal and the kill for containers that no kubelet has stopped."""
+MAX_REMOVALS = 8
+"""The maximum number of pods removed concurrently. Docker is no faster with more."""
+
+log = Log(name="orchestrator.nodes")
+
+
+@dataclass
+class PodStopOptions:
+    """How pods are stopped. ``seconds`` may be lowered while the stop is in progress."""
+
+    seconds: float = 3.0
+    """The maximum time that pods get to end."""
+    report_progress: Callable[[str], None] = lambda text: None
+    """Called with progress messages, such as ``2 of 50 pods still run``."""
+
+
+async def stop_pods(kubelets: Sequence[Ref[StopPods]], stopping: PodStopOptions, clock: Clock) -> None:
+    """Let the kubelets stop all pods side by side, with their hooks and grace periods."""
+    began = clock.monotonic()
+    total = 0
+    while True:
+        remaining = began + stopping.seconds - clock.monotonic()
+        replies = await ask_many(kubelets, StopPods(seconds=max(remaining, 0.0)), REPLY_SECONDS)
+        # A kubelet that does not answer stops nothing. Its containers are stopped by ``remove_pods``.
+        running = [title for reply in replies if not isinstance(reply, ActorError) for title in reply]
+        total = max(total, len(running))
+        if not running or remaining < -KILL_SECONDS:
+            return
+        stopping.report_progress(f"{len(running)} of {total} pods still run, such as {running[0]}")
+        await clock.sleep(POLL_SECONDS)
+
+
+async def remove_pods(runtime: Runtime, stopping: PodStopOptions) -> None:
+    """Remove all pods of a runtime. Containers that no kubelet has stopped get a signal before they are killed."""
+    try:
+        await runtime.start(lambda uid: None)
+        await _signal_containers(runtime, min(stopping.seconds, SIGNAL_SECONDS))
+        await _remove_all_pods(runtime, stopping)
+    except RuntimeFailure as failure:
+        log.error("containers remain", reason=failure.message)
+    finally:
+        await runtime.close()
+
+
+async def _signal_containers(runtime: Runtime, seconds: float) -> None:
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(seconds):
+            running = await _list_running_containers(runtime)
+            await asyncio.gather(*(runtime.stop_container(container_id) for container_id in running))
+            while running:
+                await asyncio.sleep(POLL_SECONDS)
+                running = await _list_running_containers(runtime)
+
+
+async def _list_running_containers(runtime: Runtime) -> list[str]:
+    return [
+        container.id
+        for pod in await runtime.pods()
+        for container in pod.containers
+        if container.state is RunState.RUNNING
+    ]
+
+
+async def _remove_all_pods(runtime: Runtime, stopping: PodStopOptions) -> None:
+    pods = await runtime.pods()
+    remaining = len(pods)
+    limit = asyncio.Semaphore(MAX_REMOVALS)
+
+    async def remove_pod(uid: str) -> None:
+        nonlocal remaining
+        async with limit:
+            try:
+                await runtime.remove_pod(uid)
+            except RuntimeFailure as failure:
+                log.error("a pod remains", uid=uid, reason=failure.message)
+                return
+        remaining -= 1
+        if remaining:
+            stopping.report_progress(f"{remaining} of {len(pods)} pods are still to be removed")
+
+    async with asyncio.TaskGroup() as group:
+        for pod in pods:
+            group.create_task(remove_pod(pod.uid))

@@ -1,0 +1,519 @@
+"""The composition root: the whole supervision tree on one screen, for the daemon, the benchmark and embedders alike.
+
+    async with ClusterRuntime(ClusterConfig(nodes=3, runtime="simulated")) as cluster:
+        await cluster.client.list(PODS)
+
+State is in memory unless ``data_dir`` is set; no HTTPS port is opened unless ``listen`` is set.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import cached_property, partial
+from pathlib import Path
+from types import TracebackType
+from typing import TYPE_CHECKING, Any
+
+from actors import (
+    Actor,
+    ChildSpec,
+    Clock,
+    Mailbox,
+    Ref,
+    Supervisor,
+    System,
+    child,
+    drop_oldest,
+    one_for_one,
+    rest_for_one,
+)
+from actors.remoting.placement import Placed
+from actors.remoting.process import NodeProcess
+from actors.system import Tap
+from orchestrator.apimachinery import interned
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apiserver.frontend_messages import ServerRequest
+from orchestrator.apiserver.http.server import HttpServer
+from orchestrator.apiserver.server import ApiServer
+from orchestrator.client.client import Client
+from orchestrator.client.election import LeaderElector
+from orchestrator.client.kinds import NODES, STORAGECLASSES
+from orchestrator.client.messages import InformerRequest
+from orchestrator.client.protocol import Identity
+from orchestrator.client.recorder import EventWriter
+from orchestrator.cluster import membership
+from orchestrator.cluster.addons import AddonFactory, AddonStarter
+from orchestrator.cluster.components import ComponentFactory
+from orchestrator.cluster.config import ClusterConfig, document
+from orchestrator.cluster.identities import ADMIN_IDENTITY, build_node_identity
+from orchestrator.cluster.keys import Pki
+from orchestrator.cluster.mailboxes import MailboxTransportFactory
+from orchestrator.cluster.metrics import UsageCollector
+from orchestrator.cluster.nodes.fleet import SimulatedNodeManager
+from orchestrator.cluster.nodes.kwok_stages import build_stage_controller_specs
+from orchestrator.cluster.placement import KUBELET_PREFIX, format_controller_part, list_worker_processes
+from orchestrator.cluster.specs import RESTART_BACKOFF, RESTARTS, build_component_spec, build_supervisor
+from orchestrator.cluster.status_report import StatusReportBuilder, StatusReporter
+from orchestrator.controllers.registry import CONTROLLERS
+from orchestrator.kubelet.messages import KubeletRequest
+from orchestrator.store.log.encryption import EncryptedLog, load_keys
+from orchestrator.store.log.interface import StoreLog
+from orchestrator.store.log.memory_log import MemoryLog
+from orchestrator.store.log.sqlite_log import SqliteLog
+from orchestrator.store.mvcc.retention import DEFAULT_RETENTION
+from orchestrator.store.protocol import MembershipRequest, StoreRequest
+from orchestrator.store.replication.group import MemberLost
+from orchestrator.store.store import Store
+
+if TYPE_CHECKING:
+    from orchestrator.apiserver.admission.plugins import Plugin
+    from orchestrator.cluster.nodes.kubelet_ports import KubeletPorts
+    from orchestrator.controllers.framework.controller import Controller
+
+SERVER_MAILBOX = Mailbox(capacity=16_384)
+"""The mailbox of the API server, the store and similar actors, large enough for the traffic of all components."""
+SERVER_LATER = 4096
+"""The maximum number of requests that one server actor handles at the same time."""
+EVENTS_MAILBOX = Mailbox(capacity=8192, overflow=drop_oldest)
+"""The mailbox of an event writer. When it is full, the oldest Events are dropped."""
+EVENT_SOURCES = {
+    "scheduler": "default-scheduler",
+    "controllers": "controller-manager",
+    "kubelets": "kubelet",
+    "proxy": "kube-proxy",
+}
+"""Maps each actor that writes Events to the component name that it puts into their ``source``."""
+
+
+class ClusterRuntime:
+    """A whole Kubernetes cluster. ``client`` has administrator rights, and ``system`` runs the cluster's actors."""
+
+    retention = DEFAULT_RETENTION
+    plugins: Sequence[Plugin] = ()
+    """Admission plugins of the API server, besides the built-in ones."""
+
+    def __init__(
+        self,
+        config: ClusterConfig | None = None,
+        *,
+        clock: Clock | None = None,
+        seed: int | None = None,
+        tap: Tap | None = None,
+        pki: Pki | None = None,
+        peering: membership.PeerTransportConfig | None = None,
+        opening: Callable[[], object] = lambda: None,
+    ) -> None:
+        """Create the cluster without starting it. ``opening`` is called before the HTTPS port opens, once this process
+        has locked the store's log."""
+        self._before_listen = opening
+        self.config = config or ClusterConfig(runtime="simulated")
+        self.pki = pki
+        self._peering = peering
+        self.system = System(
+            membership.format_system_name(self.config.member),
+            clock=clock,
+            seed=seed,
+            tap=tap,
+            intensity=RESTARTS,
+            given_up=lambda ref, exit: None,  # A component that crashes too often is logged; the others go on.
+            network=peering.network if peering else None,
+        )
+        self.memory = MemoryLog() if self.config.data_dir is None else None
+        self._local_nodes = dict.fromkeys(membership.list_node_names(self.config), "")
+        """The nodes of this process by name, each with the uid of its Node object if ``SimulatedNodeManager`` started
+        it, else ""."""
+        self._joined_nodes: set[str] = set()
+        """The names of the nodes that have joined from other machines."""
+        self._ports: KubeletPorts | None = None
+        """The nodes' kubelet ports. If None, kubelets can be reached only through ``nodes/proxy``."""
+        self._kubelet_specs: list[ChildSpec] = []
+        self._informer_specs: list[ChildSpec] = []
+        """Every informer started so far, so that a restarted supervisor starts them all again."""
+
+    async def __aenter__(self) -> ClusterRuntime:
+        await self.system.__aenter__()
+        self.store: Ref[StoreRequest | MembershipRequest | MemberLost] = self.system.ref("server/store")
+        self.api: Ref[ServerRequest] = self.system.ref("server/apiserver")
+        self.mailboxes = MailboxTransportFactory(self.api)
+        self.components = ComponentFactory(
+            self.system,
+            self.config,
+            home=self.system.name,
+            client_for=self.client_for,
+            spawn_informer=self._spawn_informer,
+            certificate=self.pki.ca_certificate if self.pki else "",
+            authority=self.pki.authority if self.pki else None,
+            tls=self.pki.tls if self.pki else None,
+            make_http_server=self.make_door,
+            front_proxy=self.pki.front_proxy if self.pki else None,
+        )
+        self.network, self.node_factory = self.components.network, self.components.nodes
+        try:
+            await self._start_components()
+        except BaseException:
+            self.node_factory.keep_containers = True
+            await self._stop_components()
+            raise
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        await self._stop_components()
+
+    async def _stop_components(self) -> None:
+        await self.stop_pods()
+        if self.config.member:
+            # Members may have stopped already. Requests that need a majority would then wait until their timeout, so
+            # stop the server first: they fail at once.
+            await self.system.stop_actor(self.system.ref("server"))
+        await self.system.stop()
+        if self._ports is not None:
+            self._ports.release()
+        if self._joined_nodes:
+            from orchestrator.cluster.network.routes import release_routes
+
+            await release_routes(self.components, self.config)
+        await self.network.release(keep=self.node_factory.keep_containers)
+        await self.node_factory.release()
+        interned.clear_intern_caches()
+
+    async def stop_pods(self) -> None:
+        """Stop the pods of this process's nodes, within the time limit in ``node_factory.stopping``."""
+        await self.node_factory.stop_pods([self._kubelet_ref_lookup(name) for name in self._list_node_names()])
+
+    async def _start_components(self) -> None:
+        """Start the store and the API server first, then the informers, then the components that act."""
+        system = self.system
+        self.client, self.informers = self.components.client, self.components.informers
+        await membership.connect_to_members(system, self.config, self._peering)
+        await system.spawn(self._build_server_supervisor(), name="server")
+        await system.spawn(Supervisor(one_for_one, RESTARTS, self._informer_specs), name="informers")
+        await system.spawn(self._build_events_supervisor(), name="events")
+        if self.config.listen is not None:
+            await system.spawn(self._build_reporter_spec(), name="report")
+        await self._start_http_server(placed=False)
+        await self._ensure_default_storage_class()
+        await self.network.prepare()
+        await self.node_factory.prepare()
+        self._bind_kubelet_ports()
+        self.network.pod_interfaces = self.node_factory.runtime != "process" or not self.node_factory.pod_network.shared
+        await system.spawn(self._build_workers_supervisor(), name="workers")
+        await self._start_http_server(placed=True)
+        await system.spawn(self._build_control_plane_supervisor(), name="control-plane")
+        await system.spawn(self._build_network_supervisor(), name="network")
+        await system.spawn(self._build_nodes_supervisor(), name="nodes")
+        if self._ports is not None:
+            await system.spawn(self._build_kubelet_servers_supervisor(self._ports), name="kubelet-ports")
+        for spec in (*self._build_fleet_specs(), *self._build_joined_node_specs(), *self._build_addon_specs()):
+            await system.spawn(spec)
+        await system.spawn(self._build_metrics_supervisor(), name="metrics")
+        if self.config.data_dir is not None:
+            await system.spawn(self._build_etcd_gateway_spec(self.config.data_dir))
+
+    async def _start_http_server(self, *, placed: bool) -> None:
+        """Start the HTTPS server if ``placed`` matches whether it is configured to run in a worker process.
+
+        Call this once the API server runs and, with ``placed``, once the worker process runs too.
+        """
+        if self.config.listen is not None and placed is ("door" in self.config.place):
+            self._before_listen()
+            await self.system.spawn(self._build_component_spec("door", "door"))
+
+    async def _ensure_default_storage_class(self) -> None:
+        """Create a default StorageClass if the cluster has none, so that volume claims are provisioned."""
+        if not (await self.client.list(STORAGECLASSES)).items:
+            from orchestrator.controllers.volumes.provisioner import build_default_storage_class
+
+            try:
+                await self.client.create(STORAGECLASSES, build_default_storage_class())
+            except StatusError as error:
+                if error.code != 409:  # 409: another member created the StorageClass first
+                    raise
+
+    # The supervision tree
+
+    def _build_server_supervisor(self) -> Supervisor:
+        """The store and the API server, which restarts with the store because its caches reflect it."""
+        parts = [
+            child(self._make_store, name="store", mailbox=SERVER_MAILBOX, backoff=RESTART_BACKOFF, later=SERVER_LATER),
+            child(
+                lambda: ApiServer(
+                    self.store,
+                    self.components.server_config,
+                    tokens=self.pki.tokens if self.pki else None,
+                    nodes=self._kubelet_ref_lookup,
+                    client_ca=self.pki.ca_certificate if self.pki else "",
+                    measure=self.components.measure,
+                    recorder=self.system.ref("server/recorder") if self.config.history else None,
+                    plugins=self.plugins,
+                ),
+                name="apiserver",
+                mailbox=SERVER_MAILBOX,
+                backoff=RESTART_BACKOFF,
+                later=SERVER_LATER,
+            ),
+        ]
+        if self.config.member:
+            parts.insert(1, child(lambda: membership.QuorumGate(self.store), name="quorum", backoff=RESTART_BACKOFF))
+            parts.append(build_component_spec(lambda: membership.PeerMonitor(self.store, self.config), "lookout"))
+        if self.config.history:
+            parts.append(child(self._make_recorder, name="recorder", mailbox=SERVER_MAILBOX, backoff=RESTART_BACKOFF))
+        return build_supervisor(rest_for_one, *parts)
+
+    def _make_recorder(self) -> Actor:
+        from orchestrator.store.archive.recorder import HistoryRecorder
+
+        config = self.config
+        assert config.data_dir is not None
+        assert config.history is not None
+        return HistoryRecorder(self.store, config.data_dir / "history", config.history, config.encryption_keys)
+
+    def _make_store(self) -> Actor:
+        if self.config.etcd_endpoints:
+            from orchestrator.store.etcd_backend.store import EtcdStore  # imported late: it loads an HTTP client
+
+            return EtcdStore(self.config.etcd_endpoints)
+        name, member_group = (
+            membership.format_store_name(self.config),
+            membership.build_raft_group(self.system, self.config, self._peering),
+        )
+        return Store(self._open_store_log(), self.retention, name, member_group)
+
+    def _build_events_supervisor(self) -> Supervisor:
+        """One event writer for each group of components."""
+        return build_supervisor(one_for_one, *(self._build_event_writer_spec(name) for name in EVENT_SOURCES))
+
+    def _build_workers_supervisor(self) -> Supervisor:
+        """The worker processes."""
+        return build_supervisor(
+            one_for_one, *map(self._build_worker_spec, list_worker_processes(self.config.place.values()))
+        )
+
+    def _build_control_plane_supervisor(self) -> Supervisor:
+        controller_specs = (
+            self._build_component_spec(format_controller_part(entry.name), entry.name) for entry in CONTROLLERS
+        )
+        parts = [
+            ("kube-controller-manager", child(build_supervisor(one_for_one, *controller_specs), name="controllers"))
+        ]
+        parts.append(("kube-scheduler", self._build_component_spec("scheduler", "scheduler")))
+        return build_supervisor(
+            one_for_one,
+            *(self._wrap_in_leader_election(name, part) if self.config.member else part for name, part in parts),
+        )
+
+    def _wrap_in_leader_election(self, name: str, part: ChildSpec) -> ChildSpec:
+        """A component that runs at one member at a time, elected by a Lease."""
+        client, identity = self.client_for(ADMIN_IDENTITY), self.system.name
+        return child(lambda: LeaderElector(client, "kube-system", name, identity, part), name=part.name)
+
+    def _build_nodes_supervisor(self) -> Supervisor:
+        self._kubelet_specs = [self._build_kubelet_spec(name) for name in self._local_nodes]
+        return Supervisor(one_for_one, RESTARTS, self._kubelet_specs)
+
+    def _bind_kubelet_ports(self) -> None:
+        """Open the port of each kubelet's HTTPS server, if the configuration asks for such servers."""
+        if self.config.kubelet_ports and self.pki is not None and self.config.data_dir is not None:
+            from orchestrator.cluster.nodes.kubelet_ports import KubeletPorts
+
+            self._ports = KubeletPorts()
+            self._ports.prepare({name: self.network.get_node_address(name) for name in self._local_nodes})
+            self.components.kubelet_ports = self._ports.ports_by_node
+
+    def _build_kubelet_servers_supervisor(self, ports: KubeletPorts) -> Supervisor:
+        from orchestrator.cluster.keys import build_kubelet_tls_context
+
+        assert self.pki is not None
+        assert self.pki.authority is not None, "only envtest's API server has none"
+        make_tls = partial(build_kubelet_tls_context, self.config, self.pki.authority)
+        clients = {name: self.client_for(build_node_identity(name)) for name in ports.ports_by_node}
+        return build_supervisor(one_for_one, *ports.build_specs(self.api, self._kubelet_ref_lookup, clients, make_tls))
+
+    def _list_node_names(self) -> list[str]:
+        return list(self._local_nodes)
+
+    def _build_fleet_specs(self) -> list[ChildSpec]:
+        """The spec of the actor that starts a kubelet for each Node object added to a simulated cluster."""
+        if self.node_factory.runtime != "simulated" or self.config.member:
+            return []
+        return [
+            build_component_spec(
+                lambda: SimulatedNodeManager(self.informers, self._local_nodes, self.begin_node, self.end_node), "fleet"
+            )
+        ]
+
+    def _build_joined_node_specs(self) -> list[ChildSpec]:
+        """The actor that represents the nodes of other machines. They can join only a cluster that has a CA."""
+        if self.pki is None or self.pki.authority is None:
+            return []
+        from orchestrator.cluster.nodes.joined_nodes import JoinedNodeManager
+
+        parts = (self.informers, self.client, self._local_nodes, self._format_local_networks, self._joined_nodes)
+        return [
+            build_component_spec(
+                lambda: JoinedNodeManager(*parts, self._add_remote_node, self._remove_remote_node), "machines"
+            )
+        ]
+
+    def _format_local_networks(self) -> str:
+        """The address ranges that other machines reach through this one."""
+        ipv6_networks = self.node_factory.pod_ipv6_network, self.network.node_ipv6_network
+        networks = (*self.node_factory.pod_networks, self.network.node_network, *ipv6_networks)
+        return ",".join(str(network) for network in networks if network is not None)
+
+    async def _add_remote_node(self, name: str) -> None:
+        from orchestrator.cluster.network.routes import build_router_specs
+        from orchestrator.cluster.nodes.remote_nodes import create_remote_kubelet
+
+        if not self._joined_nodes:
+            for router_spec in build_router_specs(self.components, self.config, self._local_nodes, ""):
+                await self.system.spawn(router_spec)
+        assert self.pki is not None
+        assert self.pki.authority is not None
+        nodes = await self.informers.synced(NODES)
+        factory = partial(create_remote_kubelet, name, nodes, self.pki.authority)
+        spec = build_component_spec(factory, name)
+        await self.system.spawn(spec, parent=self.system.ref("nodes"))
+        self._kubelet_specs.append(spec)
+        self._joined_nodes.add(name)
+
+    async def _remove_remote_node(self, name: str) -> None:
+        self._joined_nodes.discard(name)
+        self._kubelet_specs.remove(next(spec for spec in self._kubelet_specs if spec.name == name))
+        await self.system.stop_actor(self.system.ref(f"nodes/{name}"))
+
+    def _build_addon_specs(self) -> list[ChildSpec]:
+        """The actor that waits for CRDs: KWOK's Stage in a simulated cluster, those of Gateway API otherwise."""
+        if self.config.member:
+            return []
+        factory: AddonFactory = self.components.build_gateway_specs
+        if self.node_factory.runtime == "simulated":
+            client, recorder = self.client_for(ADMIN_IDENTITY), self.components.get_recorder("controllers")
+            factory = partial(build_stage_controller_specs, client, self.informers, recorder, self.node_factory)
+        waiting = [factory]
+        return [build_component_spec(lambda: AddonStarter(self.informers, self.system.spawn, waiting), "addons")]
+
+    def _build_network_supervisor(self) -> Supervisor:
+        """The proxy, DNS, the Ingress router and the enforcer of policies, where pods have reachable addresses."""
+        parts = [
+            part for part in ("proxy", "dns", "ingress", "policies") if self.components.get_factory(part) is not None
+        ]
+        return build_supervisor(one_for_one, *(self._build_component_spec(part, part) for part in parts))
+
+    async def begin_node(self, name: str, uid: str = "") -> None:
+        """Start a simulated node. ``uid`` is that of its Node object, if there is one."""
+        spec = self._build_kubelet_spec(name)
+        await self.system.spawn(spec, parent=self.system.ref("nodes"))
+        self._kubelet_specs.append(spec)
+        self._local_nodes[name] = uid
+
+    async def end_node(self, name: str) -> None:
+        """Stop a simulated node and forget it."""
+        del self._local_nodes[name]
+        self._kubelet_specs.remove(next(spec for spec in self._kubelet_specs if spec.name == name))
+        await self.system.stop_actor(self.system.ref(f"nodes/{name}"))
+        self.components.forget_factory(f"{KUBELET_PREFIX}{name}")
+        self.node_factory.forget_node(name)
+
+    # Components and their specifications
+
+    def make_door(self, *args: Any, **options: Any) -> HttpServer:
+        return HttpServer(*args, **options)
+
+    def _build_component_spec(self, part: str, name: str) -> ChildSpec:
+        """A component, or the actor that represents it here while it runs in a worker process."""
+        component = f"{KUBELET_PREFIX}{name}" if part == "kubelets" else part
+        # The factory is also needed for a kubelet in a worker process: this process stops its containers at the end.
+        factory = self.components.get_factory(component)
+        assert factory is not None, "only what the cluster has is kept"
+        process = self.config.place.get(part)
+        if process is None:
+            return build_component_spec(factory, name)
+        return build_component_spec(
+            Placed, name, self._format_worker_node_name(process), "orchestrator.daemon.worker:member", component
+        )
+
+    def _build_kubelet_spec(self, name: str) -> ChildSpec:
+        return self._build_component_spec("kubelets", name)
+
+    def _build_worker_spec(self, name: str) -> ChildSpec:
+        placed = [part for part, process in self.config.place.items() if process == name]
+        listen = self.config.listen
+        worker_info = {
+            "kernel": self.config.kernel,
+            "reachable": self.network.reachable,
+            "node_network": str(self.network.node_network or ""),
+            "node_ipv6_network": str(self.network.node_ipv6_network or ""),
+            "pod_interfaces": self.network.pod_interfaces,
+            "certificate": self.pki.ca_certificate if self.pki else "",
+            "url": f"https://{listen[0]}:{listen[1]}" if listen and self.pki else "",
+            "door": "door" in placed,
+            "kubelets": "kubelets" in placed,
+            "ports": self.components.kubelet_ports,
+        }
+        settings = document(replace(self.config, runtime=self.node_factory.runtime))
+        args = [self.system.name, settings, worker_info]
+        process = self._format_worker_node_name(name)
+        return build_component_spec(
+            lambda: NodeProcess(process, setup="orchestrator.daemon.worker:set_up", args=args), name
+        )
+
+    def _format_worker_node_name(self, process: str) -> str:
+        """The name of a worker process, unique among the actor nodes of all members."""
+        return f"{self.system.name}-{process}"
+
+    def _build_metrics_supervisor(self) -> Supervisor:
+        names, joined, find = self._local_nodes, self._joined_nodes, self._kubelet_ref_lookup
+        return build_supervisor(
+            one_for_one, build_component_spec(lambda: UsageCollector(lambda: (*names, *joined), find), "collector")
+        )
+
+    @cached_property
+    def _kubelet_ref_lookup(self) -> Callable[[str], Ref[KubeletRequest]]:
+        """A function from a node's name to its kubelet's ref. It does not keep the ``ClusterRuntime`` alive."""
+        system, config = self.system, self.config
+        return lambda name: membership.get_kubelet_ref(system, config, name)
+
+    def _build_reporter_spec(self) -> ChildSpec:
+        report = StatusReportBuilder(self.system, self.store, self.client, self.system.clock)
+        return build_component_spec(lambda: StatusReporter(report), "report")
+
+    def _build_etcd_gateway_spec(self, data_dir: Path) -> ChildSpec:
+        """etcd's JSON API on a Unix socket, for ``podium store`` and other local programs that may read the log."""
+        from orchestrator.store.etcd_api.server import EtcdGateway  # Imported late to speed up the start.
+
+        path = str(data_dir / "store" / "gateway.sock")
+        return child(lambda: EtcdGateway(self.store, path=path), name="gateway", mailbox=SERVER_MAILBOX)
+
+    def _build_event_writer_spec(self, name: str) -> ChildSpec:
+        client = self.client_for(ADMIN_IDENTITY)
+        return child(
+            lambda: EventWriter(client, EVENT_SOURCES[name]), name=name, mailbox=EVENTS_MAILBOX, backoff=RESTART_BACKOFF
+        )
+
+    async def _spawn_informer(self, make: Callable[[], Actor], name: str) -> Ref[InformerRequest]:
+        spec = build_component_spec(make, name)
+        ref = await self.system.spawn(spec, parent=self.system.ref("informers"))
+        self._informer_specs.append(spec)
+        return ref
+
+    async def run(self, controller: type[Controller], name: str = "") -> Ref[Any]:
+        """Run the embedding program's own controller beside the built-in ones. It has an administrator's rights."""
+        client, recorder = self.client_for(ADMIN_IDENTITY), self.components.get_recorder("controllers")
+        spec = build_component_spec(
+            lambda: controller(client, self.informers, recorder), name or controller.__name__.lower()
+        )
+        return await self.system.spawn(spec)
+
+    def client_for(self, identity: Identity) -> Client:
+        """A client that sends requests by mailbox as ``identity``."""
+        return Client(self.mailboxes.create_transport(identity))
+
+    def _open_store_log(self) -> StoreLog:
+        if self.memory is not None:
+            return self.memory
+        assert self.config.data_dir is not None
+        keys = load_keys(self.config.encryption_keys) if self.config.encryption_keys else None
+        return EncryptedLog(SqliteLog(self.config.data_dir / "store" / "log.sqlite"), keys)

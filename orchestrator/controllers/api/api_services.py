@@ -1,0 +1,77 @@
+"""APIServices: keeps one for each group version that the API server serves itself.
+
+Those of the built-in groups exist from the start and are created again when they are deleted. Those of custom kinds
+come and go with the definitions. APIServices that users create for servers of their own are left alone.
+The entry for ``metrics.k8s.io`` that earlier releases stored is deleted, so that metrics-server can be installed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from orchestrator.api.groups.apiregistration import (
+    AUTOMANAGED,
+    build_built_in_api_services,
+    build_local_api_service,
+    is_obsolete,
+)
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.definitions import get_definition_summary
+from orchestrator.client.kinds import APISERVICES, CUSTOMRESOURCEDEFINITIONS
+from orchestrator.client.protocol import ResponseDetail
+from orchestrator.client.requests import create, delete
+from orchestrator.client.view import View
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
+
+
+def list_api_service_names(definition: View) -> Iterable[str]:
+    """Index: the names of the APIServices of an established definition."""
+    summary = get_definition_summary(definition)
+    if "Established" not in summary.holds:
+        return ()
+    return [f"{version.name}.{summary.group}" for version in summary.versions if version.served]
+
+
+BY_SERVICE = "served-as"
+
+
+class ApiServices(Controller, kind=APISERVICES):
+    def watches(self) -> list[Watched]:
+        return [
+            Watched(APISERVICES, own_keys),
+            Watched(CUSTOMRESOURCEDEFINITIONS, self._keys_for_definition, {BY_SERVICE: list_api_service_names}),
+        ]
+
+    def _keys_for_definition(self, old: View | None, new: View | None) -> Iterable[str]:
+        before, after = (set(list_api_service_names(view)) if view is not None else set() for view in (old, new))
+        return before ^ after
+
+    async def reconcile(self, key: str) -> Outcome:
+        existing = self.cache(APISERVICES).get_key(key)
+        if (
+            existing is not None
+            and existing.labels.get(AUTOMANAGED) != "true"
+            and not is_obsolete(existing.labels, existing.spec)
+        ):
+            return DONE
+        desired = self._build_desired_service(key)
+        if (existing is None) is (desired is None):
+            return DONE
+        if desired is None:
+            assert existing is not None
+            request = delete(APISERVICES, key, revision=existing.revision)  # a user may have given it a Service since
+        else:
+            request = create(APISERVICES, desired, want=ResponseDetail.REVISION)
+        failures = list_failed_writes(await self.write(key, APISERVICES, [request]))
+        persistent = [
+            message for _, reason, message in failures if reason not in ("AlreadyExists", "NotFound", "Conflict")
+        ]
+        return retry(persistent[0]) if persistent else DONE
+
+    def _build_desired_service(self, name: str) -> Object | None:
+        if self.cache(CUSTOMRESOURCEDEFINITIONS).count(BY_SERVICE, name):
+            version, _, group = name.partition(".")
+            return build_local_api_service(group, version)
+        return build_built_in_api_services().get(name)

@@ -1,0 +1,196 @@
+"""CustomResourceDefinitions: accepts their names, establishes them, and deletes their objects before they go.
+
+The API server serves the kinds that are established here. Conditions and reasons are those of Kubernetes:
+NamesAccepted, Established, Terminating.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import Any, ClassVar
+
+import msgspec
+
+from orchestrator.api.custom.definition_validation import is_protected_group, read_approval
+from orchestrator.apimachinery import conditions
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.definitions import get_definition_summary
+from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, Kind
+from orchestrator.client.protocol import Options, Request, ResponseDetail
+from orchestrator.client.requests import delete_collection, list_, patch, update_status
+from orchestrator.client.view import View
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+
+CLEANUP_FINALIZER = "customresourcecleanup.apiextensions.k8s.io"
+MIN_RECHECK_SECONDS = 0.01
+"""Delay before remaining objects (held by finalizers) are deleted again; it doubles each time."""
+MAX_RECHECK_SECONDS = 0.25
+"""The longest delay before the remaining objects of a deleted CRD are deleted again."""
+APPROVAL_CONDITION = "KubernetesAPIApprovalPolicyConformant"
+"""The condition type that reports the API approval of a CRD in a group that the Kubernetes project reserves."""
+BY_GROUP = "group-of-definition"
+
+
+class AcceptedNames(msgspec.Struct, frozen=True):
+    """The names that a definition gets; ``conflict`` is the message about the first one that another definition has."""
+
+    names: Object
+    conflict: str = ""
+    reason: str = ""
+
+
+def accept_names(definition: View, others: Iterable[View]) -> AcceptedNames:
+    """Pure: the requested names that no other definition of the group has."""
+    summary = get_definition_summary(definition)
+    names_in_use = [
+        other.accepted
+        for view in others
+        if view.uid != definition.uid and (other := get_definition_summary(view)).group == summary.group
+        if "NamesAccepted" in other.holds
+    ]
+    resource_names = {
+        name for names in names_in_use for name in (names.plural, names.singular, *(names.shortNames or ())) if name
+    }
+    kinds = {name for names in names_in_use for name in (names.kind, names.listKind) if name}
+    requested: Object = msgspec.to_builtins(summary.names)
+    accepted = {"plural": requested["plural"], "kind": requested["kind"]}
+    conflicts: list[tuple[str, str]] = []
+    for key, label, taken in (
+        ("plural", "PluralConflict", resource_names),
+        ("singular", "SingularConflict", resource_names),
+        ("kind", "KindConflict", kinds),
+        ("listKind", "ListKindConflict", kinds),
+    ):
+        if requested.get(key) in taken:
+            conflicts.append((label, f'"{requested[key]}" is already in use'))
+        elif requested.get(key):
+            accepted[key] = requested[key]
+    short = [name for name in requested.get("shortNames") or () if name in resource_names]
+    if short:
+        conflicts.append(("ShortNamesConflict", f'"{short[0]}" is already in use'))
+    elif requested.get("shortNames"):
+        accepted["shortNames"] = requested["shortNames"]
+    if requested.get("categories"):
+        accepted["categories"] = requested["categories"]
+    if conflicts:
+        return AcceptedNames(accepted, conflicts[0][1], conflicts[0][0])
+    return AcceptedNames(accepted)
+
+
+def compute_definition_status(definition: View, accepted_names: AcceptedNames, now: float) -> Object:
+    """Pure: the CRD's status, given its accepted names. A CRD that is established stays established."""
+    crd_conditions: list[Object] = list(definition.status.get("conditions") or ())
+    if accepted_names.conflict:
+        condition = conditions.make("NamesAccepted", False, accepted_names.reason, accepted_names.conflict, now)
+        crd_conditions = conditions.put(crd_conditions, condition)
+        if not conditions.is_true(crd_conditions, "Established"):
+            crd_conditions = conditions.put(
+                crd_conditions, conditions.make("Established", False, "NotAccepted", "not all names are accepted", now)
+            )
+    else:
+        crd_conditions = conditions.put(
+            crd_conditions, conditions.make("NamesAccepted", True, "NoConflicts", "no conflicts found", now)
+        )
+        text = "the initial names have been accepted"
+        crd_conditions = conditions.put(
+            crd_conditions, conditions.make("Established", True, "InitialNamesAccepted", text, now)
+        )
+    if is_protected_group(get_definition_summary(definition).group):
+        approval = read_approval(definition.annotations)
+        crd_conditions = conditions.put(
+            crd_conditions,
+            conditions.make(APPROVAL_CONDITION, approval.approved, approval.reason, approval.message, now),
+        )
+    return {**definition.status, "conditions": crd_conditions, "acceptedNames": accepted_names.names}
+
+
+def index_by_group(definition: View) -> Iterable[str]:
+    """Index: the group of a definition."""
+    return (get_definition_summary(definition).group,)
+
+
+class Definitions(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
+    """Establishes definitions, or reports name conflicts; deletes the objects of a definition that is being deleted."""
+
+    workers: ClassVar[int] = 1
+    """Two definitions may request the same name, so they are reconciled one at a time."""
+
+    def __init__(self, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
+        self._poll_seconds: dict[str, float] = {}
+        """By key: the next delay before the remaining objects are deleted again."""
+
+    def watches(self) -> list[Watched]:
+        return [Watched(CUSTOMRESOURCEDEFINITIONS, self._keys_for_definition, {BY_GROUP: index_by_group})]
+
+    def _keys_for_definition(self, old: View | None, new: View | None) -> Iterable[str]:
+        """The key of the changed CRD. If it was removed, the keys of all CRDs in its group, which may wait for its
+        names."""
+        if new is not None:
+            return (new.key,)
+        return [] if old is None else [view.key for view in self._list_group_definitions(old)]
+
+    def _list_group_definitions(self, definition: View) -> Sequence[View]:
+        """The definitions of the same group."""
+        return self.cache(CUSTOMRESOURCEDEFINITIONS).by_index(BY_GROUP, get_definition_summary(definition).group)
+
+    async def reconcile(self, key: str) -> Outcome:
+        definition = self.cache(CUSTOMRESOURCEDEFINITIONS).get_key(key)
+        if definition is None:
+            return DONE
+        if definition.deleting:
+            return await self._delete_objects(key, definition)
+        new_status = compute_definition_status(
+            definition, accept_names(definition, self._list_group_definitions(definition)), self.now()
+        )
+        if new_status == definition.status:
+            return DONE
+        return await self._write_definition(key, [update_status(CUSTOMRESOURCEDEFINITIONS, definition, new_status)])
+
+    async def _write_definition(self, key: str, requests: list[Request]) -> Outcome:
+        failures = list_failed_writes(await self.write(key, CUSTOMRESOURCEDEFINITIONS, requests))
+        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
+
+    async def _delete_objects(self, key: str, definition: View) -> Outcome:
+        if CLEANUP_FINALIZER not in definition.meta.finalizers:
+            return DONE
+        old_conditions: list[Object] = list(definition.status.get("conditions") or ())
+        if not conditions.is_true(old_conditions, "Terminating"):
+            text = "CustomResource deletion is in progress"
+            new_conditions = conditions.put(
+                old_conditions, conditions.make("Terminating", True, "InstanceDeletionInProgress", text, self.now())
+            )
+            return await self._write_definition(
+                key,
+                [
+                    update_status(
+                        CUSTOMRESOURCEDEFINITIONS, definition, {**definition.status, "conditions": new_conditions}
+                    )
+                ],
+            )
+        if conditions.is_true(old_conditions, "Established") and await self._delete_remaining(
+            get_definition_summary(definition).kind
+        ):
+            seconds = self._poll_seconds.get(key, MIN_RECHECK_SECONDS)
+            self._poll_seconds[key] = min(2.0 * seconds, MAX_RECHECK_SECONDS)
+            return requeue_after(seconds)
+        self._poll_seconds.pop(key, None)
+        other_finalizers = [name for name in definition.meta.finalizers if name != CLEANUP_FINALIZER]
+        change = {"metadata": {"resourceVersion": str(definition.revision), "finalizers": other_finalizers or None}}
+        return await self._write_definition(
+            key, [patch(CUSTOMRESOURCEDEFINITIONS, definition.name, "", change, want=ResponseDetail.REVISION)]
+        )
+
+    async def _delete_remaining(self, kind: Kind) -> bool:
+        """Delete all objects of the kind. Returns whether some may remain, as when their conversion fails."""
+        [listed] = await self.client.batch([list_(kind, "", Options())])
+        if listed.code >= 400:
+            return listed.code != 404
+        if not listed.items:
+            return False
+        namespaces = {item.decode_metadata().get("namespace", "") for item in listed.items}
+        await self.client.batch([delete_collection(kind, namespace) for namespace in sorted(namespaces)])
+        [remaining] = await self.client.batch([list_(kind, "", Options(limit=1))])
+        return remaining.code >= 400 or bool(remaining.items)

@@ -1,0 +1,338 @@
+"""Garbage collection: an object is deleted when all its owners are gone.
+
+Deletion propagates in one of three ways: background (the owner is deleted, then its dependents), foreground (dependents
+with ``blockOwnerDeletion`` are deleted first) and orphan (dependents lose the owner reference and stay). Owners are
+identified by uid. One that is missing from the caches is looked up on the server before it counts as absent.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from collections.abc import Collection, Iterable, Mapping
+from typing import Any, ClassVar
+
+import msgspec
+
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.client.cache import index_of_metadata
+from orchestrator.client.definitions import get_definition_summary
+from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, Kind
+from orchestrator.client.protocol import MAX_BATCH_REQUESTS, Request, ResponseDetail
+from orchestrator.client.requests import delete, patch
+from orchestrator.client.served_kinds import list_built_in_kinds
+from orchestrator.client.subscription import Keys
+from orchestrator.client.view import Owner, View
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.outcome import DONE, Outcome, requeue_after, retry
+
+FOREGROUND = "foregroundDeletion"
+ORPHAN = "orphan"
+BY_OWNER_UID = "owners"
+MAX_ABSENT = 4096
+"""The most uids of absent owners that are cached, so that the dependents of one owner cause a single lookup."""
+DEFINITIONS_KEY = "definitions"
+"""A special queue key whose reconcile starts watches for the kinds of new CustomResourceDefinitions."""
+
+
+class ClassifiedOwners(msgspec.Struct, frozen=True):
+    """The owner references of an object, in the terms of kube-controller-manager's garbage collector.
+
+    ``solid``: the owner exists. ``dangling``: it is absent. ``waiting``: it is being deleted in the foreground, after
+    this object.
+    """
+
+    solid: list[Owner]
+    dangling: list[Owner]
+    waiting: list[Owner]
+
+
+@index_of_metadata
+def index_by_owner_uids(view: View) -> Iterable[str]:
+    """Index: all owners of an object, not only its controller."""
+    return [reference.uid for reference in view.meta.ownerReferences]
+
+
+def is_deleting_dependents(view: View) -> bool:
+    return view.deleting and FOREGROUND in view.meta.finalizers
+
+
+def is_orphaning_dependents(view: View) -> bool:
+    return view.deleting and ORPHAN in view.meta.finalizers
+
+
+def choose_propagation_policy(view: View) -> str:
+    """The propagation policy for deleting an object without owners, as its finalizers request it."""
+    if ORPHAN in view.meta.finalizers:
+        return "Orphan"
+    return "Foreground" if FOREGROUND in view.meta.finalizers else "Background"
+
+
+def build_remove_owners_patch(view: View, uids: Iterable[str]) -> dict[str, Any]:
+    """The merge patch that removes the references to these owners."""
+    removed_uids = set(uids)
+    remaining = [
+        reference for reference in view.metadata.get("ownerReferences", []) if reference["uid"] not in removed_uids
+    ]
+    return {"metadata": {"uid": view.uid, "resourceVersion": str(view.revision), "ownerReferences": remaining or None}}
+
+
+def build_unblock_patch(view: View) -> dict[str, Any]:
+    """The merge patch that clears ``blockOwnerDeletion``; it breaks a cycle of objects that wait for each other."""
+    references = [{**reference, "blockOwnerDeletion": False} for reference in view.metadata.get("ownerReferences", [])]
+    return {"metadata": {"uid": view.uid, "resourceVersion": str(view.revision), "ownerReferences": references}}
+
+
+def build_remove_finalizer_patch(view: View, finalizer: str) -> dict[str, Any]:
+    remaining = [name for name in view.meta.finalizers if name != finalizer]
+    return {"metadata": {"uid": view.uid, "resourceVersion": str(view.revision), "finalizers": remaining or None}}
+
+
+class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
+    """A key is ``<label of the kind> <namespace/name>``, so that all kinds share one queue."""
+
+    workers: ClassVar[int] = MAX_BATCH_REQUESTS
+    """Enough concurrent deletes to fill a batch, so that kubelets learn of their deleted pods together."""
+
+    def __init__(self, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
+        self._kinds: dict[str, Kind] = {}
+        self._kinds_by_name: dict[tuple[str, str], Kind] = {}
+        self._absent_owners: OrderedDict[str, None] = OrderedDict()
+        self._owner_indexes: dict[str, Mapping[str, Collection[str]]] = {}
+        """The index ``BY_OWNER_UID`` of each kind; rebuilt when another kind is added."""
+        self._indexed_caches = 0
+
+    def watches(self) -> list[Watched]:
+        for kind in list_built_in_kinds():
+            self._add_kind(kind)
+        kind_watches = [self._build_watch(kind) for kind in self._kinds.values() if kind != CUSTOMRESOURCEDEFINITIONS]
+        return [self._build_definitions_watch(), *kind_watches]
+
+    def _add_kind(self, kind: Kind) -> None:
+        self._kinds[kind.label] = kind
+        self._kinds_by_name[(kind.group, kind.kind)] = kind
+
+    def _build_watch(self, kind: Kind) -> Watched:
+        return Watched(kind, self._build_keys_function(kind), {BY_OWNER_UID: index_by_owner_uids})
+
+    def _build_definitions_watch(self) -> Watched:
+        """Watch CustomResourceDefinitions: they add kinds to collect, and may have owners (as with Gatekeeper)."""
+        watched = self._build_watch(CUSTOMRESOURCEDEFINITIONS)
+
+        def keys_for_definition(old: View | None, new: View | None) -> Iterable[str]:
+            return [*watched.keys(old, new), *((DEFINITIONS_KEY,) if new is not None else ())]
+
+        return Watched(CUSTOMRESOURCEDEFINITIONS, keys_for_definition, watched.indexes)
+
+    def _build_keys_function(self, kind: Kind) -> Keys:
+        label = kind.label
+
+        def keys_for_change(old: View | None, new: View | None) -> Iterable[str]:
+            if old is not None and new is not None and old.uid != new.uid:
+                return [
+                    *keys_for_change(old, None),
+                    *keys_for_change(None, new),
+                ]  # The object was recreated during a watch gap.
+            if new is not None:
+                changed_keys = [f"{label} {new.key}"] if self._needs_work(old, new) else []
+                if old is not None and old.meta.ownerReferences != new.meta.ownerReferences:
+                    changed_keys += self._waiting_owner_keys(old)
+                return changed_keys
+            if old is None:
+                return ()
+            self._remember_absent(old.uid)
+            return [*self._dependent_keys(old.uid), *self._waiting_owner_keys(old)]
+
+        return keys_for_change
+
+    def _remember_absent(self, uid: str) -> None:
+        self._absent_owners[uid] = None
+        if len(self._absent_owners) > MAX_ABSENT:
+            self._absent_owners.popitem(last=False)
+
+    def _needs_work(self, old: View | None, new: View) -> bool:
+        """Whether an existing object is being deleted with a GC finalizer, or has an owner that is not cached."""
+        if is_deleting_dependents(new) or is_orphaning_dependents(new):
+            return old is None or not old.deleting or old.meta.finalizers != new.meta.finalizers
+        references = new.meta.ownerReferences
+        if not references or (old is not None and old.meta.ownerReferences == references):
+            return False
+        return any(self._find_cached_owner(new, reference) is None for reference in references)
+
+    def _dependent_keys(self, uid: str) -> list[str]:
+        return [f"{label} {view.key}" for label, view in self._list_dependents(uid)]
+
+    def _waiting_owner_keys(self, view: View) -> list[str]:
+        keys = []
+        for reference in view.meta.ownerReferences:
+            owner = self._find_cached_owner(view, reference)
+            if owner is not None and is_deleting_dependents(owner[1]):
+                keys.append(f"{owner[0].label} {owner[1].key}")
+        return keys
+
+    def _list_dependents(self, uid: str) -> list[tuple[str, View]]:
+        if self._indexed_caches < len(self.caches):
+            self._indexed_caches = len(self.caches)
+            self._owner_indexes = {
+                label: cache.index(BY_OWNER_UID)
+                for label in self._kinds
+                if (cache := self.caches.get(label)) is not None and cache.has_index(BY_OWNER_UID)
+            }
+        labels = [label for label, uids in self._owner_indexes.items() if uid in uids]
+        return [(label, view) for label in labels for view in self.caches[label].by_index(BY_OWNER_UID, uid)]
+
+    def _find_cached_owner(self, view: View, reference: Owner) -> tuple[Kind, View] | None:
+        kind = self._kinds_by_name.get((reference.apiVersion.rpartition("/")[0], reference.kind))
+        cache = self.caches.get(kind.label) if kind is not None else None
+        if kind is None or cache is None:
+            return None
+        owner = cache.get(view.namespace if kind.namespaced else "", reference.name)
+        return (kind, owner) if owner is not None and owner.uid == reference.uid else None
+
+    async def reconcile(self, key: str) -> Outcome:
+        if key == DEFINITIONS_KEY:
+            return await self._watch_custom_kinds()
+        label, _, object_key = key.partition(" ")
+        kind, cache = self._kinds[label], self.caches[label]
+        view = cache.get_key(object_key)
+        if view is None:
+            return DONE
+        if is_orphaning_dependents(view):
+            return await self._orphan_dependents(key, kind, view)
+        if is_deleting_dependents(view):
+            return await self._finish_foreground_deletion(key, kind, view)
+        if view.deleting or not view.meta.ownerReferences:
+            return DONE
+        if not kind.namespaced and (misplaced := self._find_namespaced_owner(view)) is not None:
+            self._report_invalid_namespace(kind, view, misplaced)
+            return DONE
+        return await self._collect_or_prune_owners(key, kind, view, await self._classify_owners(kind, view))
+
+    async def _watch_custom_kinds(self) -> Outcome:
+        """Watch new custom kinds. If the watched version of a kind is no longer served, switch to another version."""
+        for definition in map(get_definition_summary, self.cache(CUSTOMRESOURCEDEFINITIONS).list()):
+            kind = definition.kind
+            watched_kind = self._kinds.get(kind.label)
+            if "Established" in definition.holds and (watched_kind is None or not definition.serves(watched_kind)):
+                self._add_kind(kind)
+                watched = self._build_watch(kind)
+                await self.informers.cache(kind, watched.indexes)
+                self.caches[kind.label] = await self.informers.subscribe(
+                    kind, self.context.ref, watched.keys, tag=kind.label
+                )
+                self._indexed_caches = 0
+        return DONE
+
+    def _find_namespaced_owner(self, view: View) -> Owner | None:
+        """The first namespaced owner of a cluster-scoped object. An object with such an owner is never collected."""
+        for reference in view.meta.ownerReferences:
+            kind = self._kinds_by_name.get((reference.apiVersion.rpartition("/")[0], reference.kind))
+            if kind is not None and kind.namespaced:
+                return reference
+        return None
+
+    def _report_invalid_namespace(self, kind: Kind, view: View, owner: Owner) -> None:
+        owner_text = f"namespace: {view.namespace}, name: {owner.name}, uid: {owner.uid}"
+        text = (
+            f'ownerRef [{owner.apiVersion}/{owner.kind}, {owner_text}] does not exist in namespace "{view.namespace}"'
+        )
+        self.event(kind, view, "OwnerRefInvalidNamespace", text, warning=True)
+
+    async def _classify_owners(self, kind: Kind, view: View) -> ClassifiedOwners:
+        owners = ClassifiedOwners([], [], [])
+        for reference in view.meta.ownerReferences:
+            owner = self._find_cached_owner(view, reference)
+            if owner is not None:
+                (owners.waiting if is_deleting_dependents(owner[1]) else owners.solid).append(reference)
+            elif reference.uid in self._absent_owners:
+                owners.dangling.append(reference)
+            elif await self._owner_exists(view, reference):
+                owners.solid.append(reference)
+            else:
+                owners.dangling.append(reference)
+                if self._is_in_other_namespace(reference):
+                    self._report_invalid_namespace(kind, view, reference)
+        return owners
+
+    def _is_in_other_namespace(self, reference: Owner) -> bool:
+        """Whether the owner is in another namespace than the object that names it."""
+        kind = self._kinds_by_name.get((reference.apiVersion.rpartition("/")[0], reference.kind))
+        cache = self.caches.get(kind.label) if kind is not None else None
+        return cache is not None and any(candidate.uid == reference.uid for candidate in cache.list())
+
+    async def _owner_exists(self, view: View, reference: Owner) -> bool:
+        """Ask the server. The owner of an unknown kind counts as existing."""
+        kind = self._kinds_by_name.get((reference.apiVersion.rpartition("/")[0], reference.kind))
+        if kind is None:
+            return True
+        try:
+            live = await self.client.get(kind, reference.name, view.namespace if kind.namespaced else "")
+        except StatusError as error:
+            if error.code != 404:
+                raise
+            self._remember_absent(reference.uid)
+            return False
+        if live["metadata"]["uid"] != reference.uid:
+            self._remember_absent(reference.uid)
+            return False
+        return True
+
+    async def _collect_or_prune_owners(self, key: str, kind: Kind, view: View, owners: ClassifiedOwners) -> Outcome:
+        if owners.solid:
+            stale_uids = [owner.uid for owner in (*owners.dangling, *owners.waiting)]
+            return (
+                await self._patch_object(key, kind, view, build_remove_owners_patch(view, stale_uids))
+                if stale_uids
+                else DONE
+            )
+        if owners.waiting and (dependents := self._list_dependents(view.uid)):
+            blocks = any(owner.blockOwnerDeletion for owner in view.meta.ownerReferences)
+            if blocks and any(is_deleting_dependents(dependent) for _, dependent in dependents):
+                outcome = await self._patch_object(key, kind, view, build_unblock_patch(view))
+                return outcome if outcome.retry else requeue_after(0.0)
+            return await self._delete_object(key, kind, view, "Foreground")
+        return await self._delete_object(key, kind, view, choose_propagation_policy(view))
+
+    async def _finish_foreground_deletion(self, key: str, kind: Kind, view: View) -> Outcome:
+        blocking = [
+            (label, dependent)
+            for label, dependent in self._list_dependents(view.uid)
+            if any(owner.uid == view.uid and owner.blockOwnerDeletion for owner in dependent.meta.ownerReferences)
+        ]
+        if not blocking:
+            return await self._patch_object(key, kind, view, build_remove_finalizer_patch(view, FOREGROUND))
+        for label, dependent in blocking:
+            if not dependent.deleting:
+                self.queue.add(f"{label} {dependent.key}")
+        return DONE
+
+    async def _orphan_dependents(self, key: str, kind: Kind, view: View) -> Outcome:
+        dependents = self._list_dependents(view.uid)
+        by_label: dict[str, list[Request]] = {}
+        for label, dependent in dependents:
+            change = build_remove_owners_patch(dependent, [view.uid])
+            request = patch(
+                self._kinds[label], dependent.name, dependent.namespace, change, want=ResponseDetail.REVISION
+            )
+            by_label.setdefault(label, []).append(request)
+        for label, requests in by_label.items():
+            responses = await self.write(key, self._kinds[label], requests)
+            if any(response.code >= 400 and response.code != 404 for response in responses):
+                return retry("the owner reference of a dependent could not be removed")
+        return await self._patch_object(key, kind, view, build_remove_finalizer_patch(view, ORPHAN))
+
+    async def _patch_object(self, key: str, kind: Kind, view: View, change: dict[str, Any]) -> Outcome:
+        request = patch(kind, view.name, view.namespace, change, want=ResponseDetail.REVISION)
+        return await self._write_or_retry(key, kind, request)
+
+    async def _delete_object(self, key: str, kind: Kind, view: View, policy: str) -> Outcome:
+        request = delete(kind, view.name, view.namespace, uid=view.uid, revision=view.revision, propagation=policy)
+        return await self._write_or_retry(key, kind, request)
+
+    async def _write_or_retry(self, key: str, kind: Kind, request: Request) -> Outcome:
+        (response,) = await self.client.batch([request])
+        self.expect(key, kind, response.revision if response.code < 400 else 0)
+        if response.code >= 400 and response.code != 404:
+            return retry(f"{request.verb} answered {response.code}")
+        return DONE

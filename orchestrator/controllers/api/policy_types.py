@@ -1,0 +1,40 @@
+"""ValidatingAdmissionPolicies: checks their expressions against the types of the objects that they cover.
+
+The result is a list of warnings in the status. It has no influence on what the policy does.
+"""
+
+from __future__ import annotations
+
+from orchestrator.api.admission.type_checking import collect_expression_warnings
+from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.api.schema import load_schema
+from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, VALIDATINGADMISSIONPOLICIES
+from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import Watched, own_keys
+from orchestrator.controllers.framework.outcome import DONE, Outcome
+
+
+class PolicyTypes(Controller, kind=VALIDATINGADMISSIONPOLICIES):
+    def watches(self) -> list[Watched]:
+        return [
+            Watched(VALIDATINGADMISSIONPOLICIES, own_keys),
+            Watched(CUSTOMRESOURCEDEFINITIONS, lambda old, new: ()),
+        ]
+
+    async def reconcile(self, key: str) -> Outcome:
+        policy = self.cache(VALIDATINGADMISSIONPOLICIES).get_key(key)
+        if policy is None or policy.deleting:
+            return DONE
+        generation = policy.meta.generation
+        if (policy.status.get("observedGeneration") or 0) >= generation:
+            return DONE
+        warnings = collect_expression_warnings({"spec": policy.spec}, self._build_catalog())
+        checked = {"expressionWarnings": warnings or None}
+        await self._patch_status(key, policy, {"observedGeneration": generation, "typeChecking": checked})
+        return DONE
+
+    def _build_catalog(self) -> ResourceCatalog:
+        kinds = ResourceCatalog(load_schema())
+        for view in self.cache(CUSTOMRESOURCEDEFINITIONS).list():
+            kinds.put(view.object)
+        return kinds

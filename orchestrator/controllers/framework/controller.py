@@ -1,0 +1,134 @@
+"""``Controller``, the class to subclass: define ``plan``, or ``watches`` and ``reconcile`` for full control."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime
+from typing import Any, ClassVar
+
+import msgspec
+
+from orchestrator.apimachinery import conditions
+from orchestrator.client.kinds import Kind, find_kind, parse_kind
+from orchestrator.client.requests import delete, patch
+from orchestrator.client.view import View
+from orchestrator.controllers.framework import actions
+from orchestrator.controllers.framework.keys import Watched, own_keys, owner_keys
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.ownership import build_controller_reference
+from orchestrator.controllers.framework.reconciler import Reconciler
+
+MIN_REQUEUE_SECONDS = 1.0
+"""The delay for a ``RequeueAt`` whose time has already passed, so that a faulty plan does not cause a busy loop."""
+
+
+class Controller(Reconciler):
+    """A controller of one kind.
+
+    ``class Certificates(Controller, kind="certificates.example.com/v1")`` with ``owns = ["secrets"]`` and a ``plan`` is
+    complete.
+    """
+
+    owns: ClassVar[Sequence[Kind | str]] = ()
+    """Kinds whose changes trigger a reconcile of the object that owns them."""
+    finalizer: ClassVar[str] = ""
+    """The finalizer that is put on every reconciled object, and removed when ``cleanup`` is done; "" for none."""
+    manager: ClassVar[str] = "podium-controller"
+    """The field manager of what ``Apply`` writes."""
+
+    def __init_subclass__(cls, kind: Kind | str | None = None, **options: Any) -> None:
+        super().__init_subclass__(**options)
+        if kind is not None:
+            cls.kind = parse_kind(kind) if isinstance(kind, str) else kind
+
+    def watches(self) -> Sequence[Watched]:
+        """The controller's own kind and the kinds in ``owns``."""
+        owned = [parse_kind(kind) if isinstance(kind, str) else kind for kind in self.owns]
+        return [Watched(self.kind, own_keys), *(Watched(kind, owner_keys(self.kind)) for kind in owned)]
+
+    def plan(self, obj: View, observed: Any, now: datetime) -> actions.Action | tuple[actions.Action, ...] | None:
+        """Pure: the actions that bring the cluster to the state that ``obj`` describes."""
+        raise NotImplementedError(f"{type(self).__name__} defines neither plan nor reconcile")
+
+    def cleanup(self, obj: View, observed: Any, now: datetime) -> actions.Action | tuple[actions.Action, ...] | None:
+        """Pure: the actions before ``obj`` is removed. It is removed once none of them is a requeue."""
+        return None
+
+    async def reconcile(self, key: str) -> Outcome:
+        """Perform the actions of ``plan``, or of ``cleanup`` for an object that is being deleted."""
+        view = self.cache(self.kind).get_key(key)
+        if view is None or (view.deleting and self.finalizer not in view.meta.finalizers):
+            return DONE
+        if not view.deleting and self.finalizer and self.finalizer not in view.meta.finalizers:
+            return await self._set_finalizers(key, view, [*view.meta.finalizers, self.finalizer])
+        observed = actions.Observed(
+            view.uid, {cache.kind.resource: cache for cache in self.caches.values() if cache.kind != self.kind}
+        )
+        now = self.now()
+        decide = self.cleanup if view.deleting else self.plan
+        planned = decide(view, observed, datetime.fromtimestamp(now, UTC))
+        planned_actions = () if planned is None else planned if isinstance(planned, tuple) else (planned,)
+        outcome = await self._perform_actions(key, view, planned_actions, now)
+        if view.deleting and outcome == DONE:
+            other_finalizers = [name for name in view.meta.finalizers if name != self.finalizer]
+            return await self._set_finalizers(key, view, other_finalizers)
+        return outcome
+
+    async def _set_finalizers(self, key: str, view: View, finalizers: list[str]) -> Outcome:
+        change = {"metadata": {"resourceVersion": str(view.revision), "finalizers": finalizers or None}}
+        failures = list_failed_writes(
+            await self.write(key, self.kind, [patch(self.kind, view.name, view.namespace, change)])
+        )
+        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
+
+    async def _perform_actions(self, key: str, view: View, planned: tuple[Any, ...], now: float) -> Outcome:
+        outcome = DONE
+        for action in planned:
+            match action:
+                case actions.Apply(obj, owned):
+                    await self._apply_object(key, view, obj, owned)
+                case actions.Delete(target):
+                    kind = self._resolve_kind(target.rest)
+                    request = delete(kind, target.name, target.namespace, uid=target.uid)
+                    self.expect(key, kind, (await self.client.request(request)).revision)
+                case actions.SetStatus(status):
+                    await self._patch_status(key, view, status)
+                case actions.SetCondition(condition_type, holds, reason, text):
+                    old_conditions = view.status.get("conditions") or ()
+                    new_conditions = conditions.put(
+                        old_conditions, conditions.make(condition_type, holds, reason, text, now)
+                    )
+                    if new_conditions != list(old_conditions):
+                        await self._patch_status(key, view, {"conditions": new_conditions})
+                case actions.Emit(reason, text, warning):
+                    self.event(self._resolve_kind(view.rest), view, reason, text, warning=warning)
+                case actions.RequeueAt(requeue_time):
+                    outcome = requeue_after(max(MIN_REQUEUE_SECONDS, requeue_time.timestamp() - now))
+                case actions.RequeueAfter(delay):
+                    outcome = requeue_after(delay.total_seconds())
+        return outcome
+
+    async def _patch_status(self, key: str, view: View, status: Mapping[str, Any]) -> None:
+        change = {"status": status}
+        written = await self.client.patch(self.kind, view.name, view.namespace, change, subresource="status")
+        self.expect(key, self.kind, int(written["metadata"]["resourceVersion"]))
+
+    async def _apply_object(self, key: str, view: View, obj: Any, owned: bool) -> None:
+        metadata = {"namespace": view.namespace, **obj.get("metadata", {})}
+        if owned:
+            metadata["ownerReferences"] = [build_controller_reference(view)]
+        kind = self._resolve_kind(obj)
+        written = await self.client.apply(kind, {**obj, "metadata": metadata}, manager=self.manager)
+        self.expect(key, kind, int(written["metadata"]["resourceVersion"]))
+
+    def _resolve_kind(self, obj: Mapping[str, Any]) -> Kind:
+        """The kind of an object: a built-in one, one that this controller watches, or else with a guessed plural."""
+        api_version, name = obj["apiVersion"], obj["kind"]
+        built_in = find_kind(api_version, name)
+        if built_in is not None:
+            return built_in
+        group, _, version = api_version.rpartition("/")
+        for cache in self.caches.values():
+            if (cache.kind.group, cache.kind.version) == (group, version):
+                return msgspec.structs.replace(cache.kind, kind=name)
+        return Kind(group, version, name.lower() + "s", name)

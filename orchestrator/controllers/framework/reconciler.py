@@ -1,0 +1,244 @@
+"""The actor under every controller: a queue of keys, and workers that reconcile one key each.
+
+It is level-triggered: informers report which keys changed, not what happened. No two workers reconcile the same key, a
+failed key is retried with back-off, and ``freshness`` holds a key back until the caches contain its own writes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, ClassVar
+
+import msgspec
+
+from actors import Actor
+from actors.trace import Trace
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.client.cache import Cache, Index
+from orchestrator.client.client import Client
+from orchestrator.client.errors import TransportError
+from orchestrator.client.informers import Informers
+from orchestrator.client.kinds import Kind
+from orchestrator.client.messages import Enqueue
+from orchestrator.client.protocol import Request, Response
+from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, build_involved_object
+from orchestrator.client.subscription import no_keys
+from orchestrator.client.view import View
+from orchestrator.client.workqueue import QueueStatistics, WorkItem, WorkQueue
+from orchestrator.controllers.framework.freshness import STALE_SECONDS, FreshnessTracker
+from orchestrator.controllers.framework.keys import Watched
+from orchestrator.controllers.framework.outcome import Outcome, retry
+
+MAX_PACED_KEYS = 4096
+"""When ``_last_run`` has more keys than this, entries older than ``pace_seconds`` are removed."""
+SHORT_DELAY_SECONDS = 1.0
+"""A requeue with a shorter delay counts as the same work, postponed, so its trace keeps the original causes."""
+MAX_QUIET_FAILURES = 3
+"""A key's failures are logged once it has failed more than this many times in a row."""
+
+
+class ControllerStatistics(msgspec.Struct, frozen=True):
+    reconciled: int
+    failed: int
+    crashed: int
+    last_error: str
+    queue: QueueStatistics
+
+
+class Reconciler(Actor):
+    """Subclasses define ``watches`` and ``reconcile``."""
+
+    kind: ClassVar[Kind]
+    workers: ClassVar[int] = 8
+    """Maximum number of keys that are reconciled concurrently."""
+    pace_seconds: ClassVar[float] = 0.0
+    """Minimum time between two reconciles of one key: changes in between are handled by the later one together."""
+
+    def __init__(self, client: Client, informers: Informers, recorder: EventRecorder | None = None) -> None:
+        self.client = client
+        self.informers = informers
+        self.recorder = recorder or EventRecorder(None)
+        self.caches: dict[str, Cache] = {}
+        """The caches by the label of their kind."""
+        self._freshness = FreshnessTracker(client, informers, self.kind, self.caches)
+        self._last_run: dict[str, float] = {}
+        """When each key was last reconciled; filled only if ``pace_seconds`` is set."""
+        self._running_workers = 0
+        self._synced = False
+        self._catching_up = False
+        """True after a restart, while the caches may still lack writes of the previous instance."""
+        self._reconciled = 0
+        self._failed = 0
+        self._crashed = 0
+        self._last_error = ""
+
+    # -- for subclasses to define ---------------------------------------------------------------------------------
+
+    def watches(self) -> Sequence[Watched]:
+        """The kinds whose changes trigger reconciles."""
+        raise NotImplementedError
+
+    def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
+        """Kinds that are read from caches without triggering reconciles, with the indexes they need."""
+        return {}
+
+    async def reconcile(self, key: str) -> Outcome:
+        """Compare the object of ``key`` with what exists, and write what is missing."""
+        raise NotImplementedError
+
+    # -- for subclasses to call -----------------------------------------------------------------------------------
+
+    def cache(self, kind: Kind) -> Cache:
+        return self.caches[kind.label]
+
+    def now(self) -> float:
+        """Unix seconds of the cluster's clock."""
+        return self.context.clock.time()
+
+    async def write(self, key: str, kind: Kind, writes: list[Request]) -> list[Response]:
+        """Send writes of one kind as one batch; the next reconcile of ``key`` waits until the cache contains them."""
+        try:
+            responses = await self.client.batch(writes)
+        except TransportError:
+            self._freshness.record_lost_response(key)
+            raise
+        self.expect(key, kind, max((get_committed_revision(response) for response in responses), default=0))
+        return responses
+
+    def expect(self, key: str, kind: Kind, revision: int) -> None:
+        """Delay the next reconcile of ``key`` until the cache of ``kind`` has reached ``revision``.
+
+        Call this method after each write that is not made with ``write``. It ignores a kind that has no cache here.
+        """
+        self._freshness.expect(key, kind, revision)
+
+    def event(self, kind: Kind, view: View, reason: str, message: str, *, warning: bool = False) -> None:
+        """Record a Kubernetes Event about ``view``."""
+        self.recorder.event(build_involved_object(kind, view), WARNING if warning else NORMAL, reason, message)
+
+    def statistics(self) -> ControllerStatistics:
+        return ControllerStatistics(
+            self._reconciled, self._failed, self._crashed, self._last_error, self.queue.statistics()
+        )
+
+    # -- the actor ------------------------------------------------------------------------------------------------
+
+    async def start(self) -> None:
+        self.queue = WorkQueue(self.context.clock, self._start_worker)
+        if self.informers.knows(self.context.ref):
+            self._catching_up = True
+            self.context.task(self._catch_up_after_restart(), "catch up")
+        reads, watches, self_ref = self.reads(), self.watches(), self.context.ref
+        for kind, indexes in [*reads.items(), *((watched.kind, watched.indexes) for watched in watches)]:
+            self.caches[kind.label] = await self.informers.cache(kind, indexes)
+        # Key functions read from the caches, so all caches must exist before the first subscription calls one.
+        for kind in reads:
+            await self.informers.subscribe(kind, self_ref, no_keys, tag="reads")
+        for number, watched in enumerate(watches):
+            await self.informers.subscribe(watched.kind, self_ref, watched.keys, tag=str(number))
+
+    async def receive(self, message: Enqueue) -> Any:
+        if isinstance(message, Enqueue):  # A subclass may pass on any message that it does not handle itself.
+            for key, causes in zip(message.keys, message.causes, strict=True):
+                self.queue.add(key, causes)
+            if not self._synced:
+                self._start_workers_if_synced()
+        return None
+
+    async def stop(self, exit: Any) -> None:
+        self.queue.close()
+
+    async def _catch_up_after_restart(self) -> None:
+        await self._freshness.catch_up(self.context.clock)
+        self._catching_up = False
+        self._start_workers_if_synced()
+
+    def _start_workers_if_synced(self) -> None:
+        """Start the workers once all caches are complete: before that, a missing object may just not be listed yet."""
+        self._synced = not self._catching_up and all(cache.synced for cache in self.caches.values())
+        for _ in range(len(self.queue)):
+            self._start_worker()
+
+    def _start_worker(self) -> None:
+        """Called for each key that becomes ready; does nothing while the maximum of workers runs."""
+        if self._synced and self._running_workers < self.workers:
+            self._running_workers += 1
+            self.context.task(self._run_worker(), "worker")
+
+    async def _run_worker(self) -> None:
+        """Process keys until none is ready."""
+        try:
+            while (item := self.queue.pop()) is not None:
+                await self._reconcile_or_defer(item)
+        finally:
+            self._running_workers -= 1
+
+    async def _reconcile_or_defer(self, item: WorkItem) -> None:
+        """Reconcile one key, or put it back when it is too early or the caches are stale."""
+        key = item.key
+        try:
+            if (early := self._compute_pace_delay(key)) > 0:
+                self.queue.add_after(key, early, item.causes)
+            elif await self._freshness.is_fresh(key):
+                if self.pace_seconds:
+                    self._last_run[key] = self.context.clock.monotonic()
+                self.context.cause = self._build_trace(item)
+                self._requeue_by_outcome(item, await self._reconcile_catching_errors(key))
+            else:
+                self.queue.add_after(key, STALE_SECONDS, item.causes)
+        finally:
+            self.queue.done(key)
+
+    def _compute_pace_delay(self, key: str) -> float:
+        """Seconds until the pace allows the next reconcile of this key."""
+        if not self.pace_seconds:
+            return 0.0
+        now = self.context.clock.monotonic()
+        if len(self._last_run) > MAX_PACED_KEYS:
+            self._last_run = {
+                paced_key: last_run
+                for paced_key, last_run in self._last_run.items()
+                if last_run + self.pace_seconds > now
+            }
+        return self._last_run.get(key, -self.pace_seconds) + self.pace_seconds - now
+
+    async def _reconcile_catching_errors(self, key: str) -> Outcome:
+        """Turn an exception into a retry of this key alone: other keys are not affected."""
+        self._reconciled += 1
+        try:
+            return await self.reconcile(key)
+        except (StatusError, TransportError) as failure:
+            return retry(str(failure))
+        except Exception as failure:
+            self._crashed += 1
+            self.context.log.exception("reconcile crashed", controller=type(self).__name__, key=key)
+            return retry(f"{type(failure).__name__}: {failure}")
+
+    def _requeue_by_outcome(self, item: WorkItem, outcome: Outcome) -> None:
+        """Requeue the key as its outcome says."""
+        key = item.key
+        if outcome.retry:
+            self._failed += 1
+            self._last_error = f"{key}: {outcome.reason}"
+            delay = self.queue.retry(key, item.causes)
+            if self.queue.failures(key) > MAX_QUIET_FAILURES:
+                self.context.log.warning("reconcile fails", key=key, reason=outcome.reason, again_seconds=delay)
+            return
+        self.queue.forget(key)
+        if outcome.after_seconds is not None:
+            postponed = outcome.after_seconds < SHORT_DELAY_SECONDS
+            self.queue.add_after(key, outcome.after_seconds, item.causes if postponed else ())
+
+    def _build_trace(self, item: WorkItem) -> Trace:
+        """The trace of the writes that follow: the change that caused this reconcile, or a timer."""
+        name = self.context.ref.path
+        if item.causes:
+            return Trace(f"revision-{item.causes[0]}", name, item.key, item.causes[0])
+        return Trace(f"timer-{name}-{item.key}", name, item.key)
+
+
+def get_committed_revision(response: Response) -> int:
+    """The revision at which a write was committed; 0 when it was refused."""
+    if response.code >= 400:
+        return 0
+    return max(response.revision, response.object.revision if response.object is not None else 0)

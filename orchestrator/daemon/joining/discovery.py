@@ -1,0 +1,93 @@
+"""Recognizes the cluster to join: the hash in the command must be that of its certificate authority. Blocking."""
+
+from __future__ import annotations
+
+import http.client
+import ssl
+import time
+from collections.abc import Sequence
+from email.utils import parsedate_to_datetime
+from urllib.parse import urlsplit
+
+import msgspec
+
+from orchestrator.client.nodes.joining import CLUSTER_INFO_PATH, ClusterInfo, compute_ca_hash
+from orchestrator.daemon.joining.errors import JoinError, ServerUnreachable
+
+RESPONSE_TIMEOUT_SECONDS = 10.0
+MAX_DOCUMENT_BYTES = 64 * 1024
+MAX_SKEW_SECONDS = 300.0
+"""The largest accepted clock difference to the server. Certificates are backdated by this much."""
+
+
+def discover_first(urls: Sequence[str], ca_hash: str) -> tuple[str, ClusterInfo]:
+    """The first server that answers, and the description of its cluster. Raises ``JoinError``."""
+    errors = []
+    for url in urls:
+        try:
+            return url, discover_cluster(url, ca_hash)
+        except ServerUnreachable as error:
+            errors.append(str(error))
+    raise ServerUnreachable("; ".join(errors))
+
+
+def discover_cluster(url: str, ca_hash: str) -> ClusterInfo:
+    """The description of the cluster at ``url``, whose authority has the hash ``ca_hash``. Raises ``JoinError``."""
+    unverified = ssl.create_default_context()
+    unverified.check_hostname, unverified.verify_mode = False, ssl.CERT_NONE
+    cluster, server_time = _fetch_cluster_info(url, unverified)
+    if server_time is not None:
+        check_clock(server_time - time.time())
+    try:
+        actual_hash = compute_ca_hash(cluster.authority)
+    except ValueError as error:
+        raise JoinError(f"{url} sent no certificate authority") from error
+    if actual_hash != ca_hash:
+        raise JoinError(
+            f"{url} is not the cluster of this command: its authority has the hash {actual_hash}, expected {ca_hash}; "
+            "`podium token create` there prints the right command"
+        )
+    return _fetch_cluster_info(url, ssl.create_default_context(cadata=cluster.authority))[0]
+
+
+def check_clock(ahead: float) -> None:
+    """Raise ``JoinError`` if the clocks differ too much. The server's clock is ``ahead`` seconds ahead of ours."""
+    if abs(ahead) > MAX_SKEW_SECONDS:
+        way = "behind" if ahead > 0 else "ahead of"
+        raise JoinError(
+            f"the clock of this machine is {abs(ahead) / 60:.0f} minutes {way} the server's: set it, "
+            "or the certificates are not valid"
+        )
+
+
+def _fetch_cluster_info(url: str, tls: ssl.SSLContext) -> tuple[ClusterInfo, float | None]:
+    """Fetch the server's description of its cluster. Returns the description and the server's time."""
+    parts = urlsplit(url)
+    assert parts.hostname, "the command has checked it"
+    connection = http.client.HTTPSConnection(
+        parts.hostname, parts.port or 443, timeout=RESPONSE_TIMEOUT_SECONDS, context=tls
+    )
+    try:
+        connection.request("GET", CLUSTER_INFO_PATH)
+        response = connection.getresponse()
+        body = response.read(MAX_DOCUMENT_BYTES)
+    except ssl.SSLCertVerificationError as error:
+        raise JoinError(_explain_verification_error(url, parts.hostname, error)) from error
+    except (OSError, http.client.HTTPException) as error:
+        raise ServerUnreachable(f"{url} does not answer: {error or type(error).__name__}") from error
+    finally:
+        connection.close()
+    try:
+        cluster = msgspec.json.decode(body, type=ClusterInfo)
+    except msgspec.DecodeError as error:
+        raise JoinError(
+            f"{url} is no Podium that other machines can join (HTTP {response.status}): update it first"
+        ) from error
+    date = response.headers.get("Date")
+    return cluster, parsedate_to_datetime(date).timestamp() if date else None
+
+
+def _explain_verification_error(url: str, host: str, error: ssl.SSLCertVerificationError) -> str:
+    if "match" in error.verify_message:
+        return f"the certificate of {url} is not for {host}: start the cluster with --tls-san {host}"
+    return f"the certificate of {url} is not signed by the authority that it names: {error.verify_message}"

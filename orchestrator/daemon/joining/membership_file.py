@@ -1,0 +1,84 @@
+"""What a joined machine keeps in its data directory, so that it starts again without a token."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from orchestrator.client.kubeconfig import ClusterAccess
+from orchestrator.client.nodes.joining import ClusterInfo
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.network.dual_stack import has_ipv6
+from orchestrator.pki.certificates import CertKeyPair, write_secret
+
+FOLDER = "joined"
+CLIENT_CERT_NAME = "node"
+"""The name of the node's certificate and key."""
+
+
+class Membership(msgspec.Struct, frozen=True, kw_only=True):
+    """A node and its cluster. ``settings`` is a document of ``daemon.config``."""
+
+    url: str
+    others: tuple[str, ...] = ()
+    """The URLs of the cluster's other API servers, used if the server at ``url`` is unreachable."""
+    cluster: ClusterInfo
+    name: str
+    address: str
+    server_address: str = ""
+    """The address of the API server's machine, as it was when the node joined."""
+    labels: dict[str, str] = {}
+    taints: list[dict[str, str]] = []
+    pod_cidr: str = ""
+    """The node's pod CIDR; empty until the cluster has assigned it."""
+    settings: dict[str, Any] = {}
+
+
+def read_membership(data_dir: Path) -> Membership | None:
+    """Read the stored membership; None if this machine has not joined a cluster with this data directory."""
+    path = data_dir / FOLDER / "node.json"
+    return msgspec.json.decode(path.read_bytes(), type=Membership) if path.exists() else None
+
+
+def write_membership(data_dir: Path, membership: Membership) -> None:
+    folder = data_dir / FOLDER
+    folder.mkdir(parents=True, exist_ok=True, mode=0o700)
+    write_secret(folder / "node.json", msgspec.json.encode(membership))
+
+
+def delete_membership(data_dir: Path) -> None:
+    """Make the next start ask for a token, because the cluster refuses this node's certificate."""
+    (data_dir / FOLDER / "node.json").unlink(missing_ok=True)
+
+
+def load_node_access(data_dir: Path, membership: Membership) -> ClusterAccess:
+    """The node's own access to the API server."""
+    pair = CertKeyPair.load(data_dir / FOLDER, CLIENT_CERT_NAME)
+    assert pair is not None, "it is written before the record"
+    authority = membership.cluster.authority.encode()
+    return ClusterAccess(
+        membership.url, authority=authority, certificate=pair.certificate, key=pair.key, others=membership.others
+    )
+
+
+def apply_membership(config: ClusterConfig, membership: Membership) -> ClusterConfig:
+    """Return ``config`` with the node's name, address, address ranges and cluster domain from ``membership``.
+
+    The node is dual-stack if the cluster was when the node joined, and this machine supports IPv6.
+    """
+    services, pods = membership.cluster.service_cidr, membership.pod_cidr
+    if "," not in pods or not has_ipv6():
+        services, pods = services.partition(",")[0], pods.partition(",")[0]
+    return replace(
+        config,
+        nodes=1,
+        node_name=membership.name,
+        node_address=membership.address,
+        service_cidr=services,
+        cluster_domain=membership.cluster.domain,
+        pod_cidr=pods,
+        load_balancer_addresses="",  # only the API server's machine serves load balancer addresses
+    )

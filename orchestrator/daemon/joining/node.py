@@ -1,0 +1,181 @@
+"""The supervision tree of a joined machine: ``composition.cluster`` without a control plane.
+
+The components are those of the daemon. Their client sends its requests over HTTPS, all as the node itself.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import Path
+from types import TracebackType
+from typing import Any
+
+from actors import Actor, ChildSpec, Ref, Supervisor, System, child, one_for_one
+from orchestrator.client.client import Client
+from orchestrator.client.https import HttpTransport
+from orchestrator.client.messages import InformerRequest
+from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
+from orchestrator.client.recorder import WARNING, EventWriter, InvolvedObject
+from orchestrator.cluster.components import ComponentFactory
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.network.routes import build_router_specs, release_routes
+from orchestrator.cluster.nodes.kubelet_ports import KubeletPorts
+from orchestrator.cluster.placement import KUBELET_PREFIX
+from orchestrator.cluster.runtime import EVENTS_MAILBOX
+from orchestrator.cluster.specs import RESTART_BACKOFF, RESTARTS, build_component_spec, build_supervisor
+from orchestrator.daemon.joining import membership_file
+from orchestrator.daemon.joining.membership_file import Membership
+from orchestrator.daemon.joining.registration import register_and_await_cidr
+from orchestrator.daemon.joining.relay import ApiRelay
+from orchestrator.daemon.joining.removal_watcher import NodeRemovalWatcher
+from orchestrator.daemon.joining.renewal import CertificateRenewer
+from orchestrator.pki import certificates
+
+REQUEST_SECONDS = 15.0
+"""The timeout of API requests. It is shorter than the node's Lease, so a lost server does not block heartbeats."""
+CA_FILE_NAME = "kubelet-ca"
+SERVING_FILE_NAME = "kubelet"
+"""The file names of the CA and of the serving certificate for the kubelet's port."""
+NETWORK_COMPONENTS = ("proxy", "dns", "policies")
+
+
+class JoinedNode:
+    """The actors of a machine that has joined a cluster.
+
+    ``config`` has the settings for this machine, ``membership`` those of the cluster. ``leave`` is called when somebody
+    has deleted the node.
+    """
+
+    def __init__(
+        self, data_dir: Path, config: ClusterConfig, membership: Membership, leave: Callable[[], None]
+    ) -> None:
+        self._data_dir = data_dir
+        self._config = config
+        self._membership = membership
+        self._leave = leave
+        self._folder = data_dir / membership_file.FOLDER
+        self._transport = HttpTransport(
+            membership_file.load_node_access(data_dir, membership), timeout_seconds=REQUEST_SECONDS
+        )
+        self._client = Client(self._transport)
+        self.system = System("podium", intensity=RESTARTS, given_up=lambda ref, exit: None)
+        self._ports = KubeletPorts()
+        self.components: ComponentFactory
+
+    async def __aenter__(self) -> JoinedNode:
+        await self.system.__aenter__()
+        try:
+            await self._start_components()
+        except BaseException:
+            await self._stop_components()
+            raise
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        await self._stop_components()
+
+    async def _start_components(self) -> None:
+        system, name = self.system, self._membership.name
+        authority = self._load_or_create_ca()
+        annotations = {KUBELET_AUTHORITY_ANNOTATION: authority.certificate.decode()}
+        self._membership = await register_and_await_cidr(
+            self._client, self._data_dir, self._membership, annotations, system.clock
+        )
+        config = self._config = membership_file.apply_membership(self._config, self._membership)
+        informers = await system.spawn(Supervisor(one_for_one, RESTARTS), name="informers")
+
+        async def spawn_informer(make: Callable[[], Actor], actor_name: str) -> Ref[InformerRequest]:
+            return await system.spawn(build_component_spec(make, actor_name), parent=informers)
+
+        self.components = ComponentFactory(
+            system,
+            config,
+            home=system.name,
+            client_for=lambda identity: self._client,
+            spawn_informer=spawn_informer,
+            certificate=self._membership.cluster.authority,
+        )
+        nodes, network = self.components.nodes, self.components.network
+        nodes.update_shared_config(
+            labels=self._membership.labels,
+            taints=tuple(self._membership.taints),
+            annotations=annotations,
+            pod_cidr=self._membership.pod_cidr,
+        )
+        await system.spawn(
+            build_supervisor(one_for_one, build_component_spec(lambda: ApiRelay(self._client), "apiserver")),
+            name="server",
+        )
+        await system.spawn(
+            build_supervisor(one_for_one, *map(self._event_writer_spec, ("kubelets", "proxy"))), name="events"
+        )
+        if "," in self._membership.cluster.service_cidr and config.service_ipv6 is None:
+            text = "Pods have IPv4 addresses only: the node joined before the cluster had IPv6, or its machine has none"
+            involved = InvolvedObject("v1", "Node", "", name, uid=name)
+            self.components.get_recorder("kubelets").event(involved, WARNING, "NoIPv6Address", text)
+        await network.prepare()
+        await nodes.prepare()
+        self._ports.prepare({name: self._membership.address})
+        self.components.kubelet_ports = self._ports.ports_by_node
+        network.pod_interfaces = nodes.runtime != "process" or not nodes.pod_network.shared
+        parts = [part for part in NETWORK_COMPONENTS if self.components.get_factory(part) is not None]
+        await system.spawn(build_supervisor(one_for_one, *map(self._component_spec, parts)), name="network")
+        await system.spawn(
+            build_supervisor(one_for_one, self._component_spec(f"{KUBELET_PREFIX}{name}", name)), name="nodes"
+        )
+        await system.spawn(build_supervisor(one_for_one, *self._port_specs(authority)), name="kubelet-ports")
+        for spec in build_router_specs(self.components, config, [name], self._membership.server_address):
+            await system.spawn(spec)
+        renewal = partial(CertificateRenewer, self._client, self._transport, self._folder, name)
+        await system.spawn(build_component_spec(renewal, "renewal"))
+        await system.spawn(
+            build_component_spec(partial(NodeRemovalWatcher, self._client, name, self._leave), "presence")
+        )
+
+    async def _stop_components(self) -> None:
+        components = getattr(self, "components", None)
+        if components is not None:
+            await components.nodes.stop_pods([self.system.ref(f"nodes/{self._membership.name}")])
+        await self.system.stop()
+        self._ports.release()
+        if components is not None:
+            await release_routes(components, self._config)
+            await components.network.release(keep=components.nodes.keep_containers)
+            await components.nodes.release()
+        await self._transport.close()
+
+    def _component_spec(self, component: str, name: str = "") -> ChildSpec:
+        make = self.components.get_factory(component)
+        assert make is not None, "only what the machine has is started"
+        return build_component_spec(make, name or component)
+
+    def _event_writer_spec(self, name: str) -> ChildSpec:
+        source = {"kubelets": "kubelet", "proxy": "kube-proxy"}[name]
+        make = partial(EventWriter, self._client, source)
+        return child(make, name=name, mailbox=EVENTS_MAILBOX, backoff=RESTART_BACKOFF)
+
+    def _load_or_create_ca(self) -> certificates.CertKeyPair:
+        """Load or create the CA that signs the kubelet's serving certificate. The Node object publishes this CA."""
+        authority = certificates.CertKeyPair.load(self._folder, CA_FILE_NAME)
+        if authority is None:
+            authority = certificates.make_ca(datetime.now(UTC), f"kubelet of {self._membership.name}")
+            authority.save(self._folder, CA_FILE_NAME)
+        return authority
+
+    def _port_specs(self, authority: certificates.CertKeyPair) -> list[ChildSpec]:
+        name, cluster = self._membership.name, self._membership.cluster.authority.encode()
+
+        def make_tls(node: str, address: str) -> Any:
+            serving = certificates.make_serving_cert(
+                authority, datetime.now(UTC), [node, address], f"system:node:{node}"
+            )
+            return certificates.server_context(
+                serving, certificates.CertKeyPair(cluster, b""), self._folder, SERVING_FILE_NAME
+            )
+
+        clients, api = {name: self._client}, self.system.ref("server/apiserver")
+        return list(self._ports.build_specs(api, lambda node: self.system.ref(f"nodes/{node}"), clients, make_tls))

@@ -1,0 +1,76 @@
+"""Sets up a worker process, whose components use the API server of the daemon's process."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from actors import Actor, Ref, Supervisor, System, one_for_one
+from orchestrator.client.client import Client
+from orchestrator.client.informer import Informer
+from orchestrator.client.messages import InformerRequest
+from orchestrator.client.protocol import Identity
+from orchestrator.cluster.components import ComponentFactory
+from orchestrator.cluster.config import ClusterConfig, settings
+from orchestrator.cluster.mailboxes import MailboxTransportFactory
+from orchestrator.cluster.specs import RESTARTS, build_component_spec
+from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
+from orchestrator.daemon.process import configure_logging, tune_process
+from orchestrator.pki.certificates import CertKeyPair
+
+
+async def set_up(system: System, home: str, document: dict[str, Any], daemon_info: dict[str, Any]) -> ComponentFactory:
+    """Prepare this process for components.
+
+    ``document`` has the settings; ``daemon_info`` has the values that only the daemon knows.
+    """
+    configure_logging()
+    tune_process()
+    config = ClusterConfig(**{**settings(document), "kernel": daemon_info["kernel"]})
+    tls, ca, front_proxy = None, None, None
+    if daemon_info["url"] and daemon_info["door"]:
+        from orchestrator.cluster.keys import load_or_create_pki
+
+        keys = load_or_create_pki(config, daemon_info["url"], system.clock.time())
+        tls, front_proxy = keys.tls, keys.front_proxy
+    if daemon_info["certificate"] and config.data_dir is not None:
+        ca = CertKeyPair.load(config.data_dir / "pki", "ca")
+    informers = await system.spawn(Supervisor(one_for_one, RESTARTS), name="informers")
+
+    async def spawn_informer(make: Callable[[], Informer], name: str) -> Ref[InformerRequest]:
+        return await system.spawn(build_component_spec(make, name), parent=informers)
+
+    mailboxes = MailboxTransportFactory(system.ref("server/apiserver", home))
+
+    def client_for(identity: Identity) -> Client:
+        return Client(mailboxes.create_transport(identity))
+
+    components = ComponentFactory(
+        system,
+        config,
+        home=home,
+        client_for=client_for,
+        spawn_informer=spawn_informer,
+        certificate=daemon_info["certificate"],
+        authority=ca,
+        tls=tls,
+        front_proxy=front_proxy,
+    )
+    await system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
+    components.kubelet_ports = daemon_info["ports"]
+    components.network.adopt_settings(
+        daemon_info["reachable"],
+        daemon_info["node_network"],
+        daemon_info["pod_interfaces"],
+        daemon_info["node_ipv6_network"],
+    )
+    if daemon_info["kubelets"]:
+        await components.nodes.prepare()
+    return components
+
+
+def member(components: ComponentFactory, part: str) -> Actor:
+    """Create the component ``part`` in this worker process, at the request of its proxy in the daemon's process."""
+    factory = components.get_factory(part)
+    assert factory is not None, "only what the cluster has is placed"
+    return factory()

@@ -1,0 +1,255 @@
+"""Why a container of a pod that has a node does not run or is not ready."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.kinds import PODS, SECRETS
+from orchestrator.diagnostics.search import Reason, Search, is_missing, read_log
+from orchestrator.diagnostics.text import find_latest_event, format_names, namespace_flag, object_title, to_clause
+
+IMAGE_REASONS = frozenset(
+    ("ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull", "RegistryUnavailable")
+)
+STARTING_REASONS = frozenset(("ContainerCreating", "PodInitializing"))
+KILLED, OUT_OF_MEMORY = 137, "OOMKilled"
+SIGNALS = {130: "SIGINT", 134: "SIGABRT", 137: "SIGKILL", 139: "SIGSEGV (it crashed)", 143: "SIGTERM"}
+EXIT_CODE_MEANINGS = {126: "its command cannot be executed", 127: "its command was not found"}
+BACK_OFF = re.compile(r'^Back-off pulling image( "[^"]*")?(: )?')
+"""The prefix that the kubelet puts before the error of an image pull while it waits to retry."""
+_ERROR_PATTERN = re.compile(
+    r"error|exception|fatal|panic|fail|cannot|can't|denied|refused|not found|no such", re.IGNORECASE
+)
+_ESCAPES = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
+LONGEST_LINE = 200
+HOOK_FAILED = "FailedPostStartHook"
+SETUP_EVENTS = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox", "FailedMapVolume")
+
+
+def pick_error_line(log: str) -> str:
+    """The last line of a log that looks like an error, else its last line. Escape sequences are removed."""
+    plain = _ESCAPES.sub("", log)
+    lines = [line for raw in plain.splitlines() if (line := to_clause("".join(filter(str.isprintable, raw))))]
+    chosen = next((line for line in reversed(lines) if _ERROR_PATTERN.search(line)), lines[-1] if lines else "")
+    return chosen if len(chosen) <= LONGEST_LINE else chosen[:LONGEST_LINE] + "..."
+
+
+def iter_containers(pod: Object) -> Iterator[tuple[Object, Object]]:
+    """Spec and status of each container, init containers first."""
+    status = pod.get("status") or {}
+    for field, statuses in (("initContainers", "initContainerStatuses"), ("containers", "containerStatuses")):
+        status_by_name = {container_status["name"]: container_status for container_status in status.get(statuses) or ()}
+        for container in pod["spec"].get(field) or ():
+            yield container, status_by_name.get(container["name"], {})
+
+
+def explain_not_running(pod: Object) -> Search[Reason | None]:
+    """Explains the first container that has failed, or that waits for a reason other than a normal start."""
+    for container, status in iter_containers(pod):
+        waiting = (status.get("state") or {}).get("waiting") or {}
+        reason = waiting.get("reason", "")
+        if reason in IMAGE_REASONS:
+            return (yield from _explain_image_failure(pod, container, waiting))
+        if reason in (
+            "CrashLoopBackOff",
+            "RunContainerError",
+            "CreateContainerError",
+            "StartError",
+            "PostStartHookError",
+        ):
+            return (yield from _explain_crash(pod, container, status, waiting))
+        if reason and reason not in STARTING_REASONS:
+            return _explain_config_error(pod, container, waiting)
+        if container.get("restartPolicy") != "Always" and container in (pod["spec"].get("initContainers") or ()):
+            running = (status.get("state") or {}).get("running")
+            if running is not None:
+                return _explain_running_init_container(pod, container, running)
+        ended = (status.get("state") or {}).get("terminated") or {}
+        if ended.get("exitCode"):
+            return (yield from _explain_crash(pod, container, status, {}))
+    event = yield from find_latest_event(pod, *SETUP_EVENTS)
+    if event is not None and not any((status.get("state") or {}).get("running") for _, status in iter_containers(pod)):
+        message = event.get("message", "")
+        return Reason(
+            f"{object_title(PODS, pod)} cannot start: {to_clause(message)}",
+            suggest_setup_remedy(event["reason"], message),
+        )
+    return None
+
+
+def suggest_setup_remedy(reason: str, message: str) -> str:
+    """What to do about one of ``SETUP_EVENTS``."""
+    if reason != "FailedCreatePodSandBox":
+        return "Create what is missing, or correct spec.volumes."
+    if "does not support" in message:
+        return "Remove the field, or run the pod on a node with another runtime."
+    if "address already in use" in message.lower() or "port is already allocated" in message:
+        return "Choose another hostPort, or stop what listens there on the node."
+    return "Correct the setting that the message names, or check the container runtime and network of the node."
+
+
+def explain_restarts(pod: Object) -> Search[Reason | None]:
+    """Why containers of a pod that is ready now ended before."""
+    for container, status in iter_containers(pod):
+        if status.get("restartCount") and (status.get("lastState") or {}).get("terminated"):
+            reason = yield from _explain_crash(pod, container, status, {})
+            return Reason(f"{object_title(PODS, pod)} is ready now, but {reason.sentence}", reason.next)
+    return None
+
+
+def _explain_running_init_container(pod: Object, container: Object, running: Object) -> Reason:
+    name = container["name"]
+    return Reason(
+        f"{object_title(PODS, pod)} waits for its init container {name}, which runs since {running.get('startedAt')}",
+        f"Read what it waits for: kubectl logs{namespace_flag(pod)} {pod['metadata']['name']} -c {name}",
+    )
+
+
+def _explain_image_failure(pod: Object, container: Object, waiting: Object) -> Search[Reason]:
+    name, image = object_title(PODS, pod), container["image"]
+    where = f"image {image} of container {container['name']}"
+    if waiting["reason"] == "InvalidImageName":
+        return Reason(f"{name}: the {where} is not a valid name", "Correct the image of the workload.")
+    if waiting["reason"] == "ErrImageNeverPull":
+        return Reason(
+            f"{name}: the {where} is not on the node, and imagePullPolicy is Never",
+            "Load the image on the node, or set imagePullPolicy: IfNotPresent.",
+        )
+    detail = BACK_OFF.sub("", to_clause(waiting.get("message", "")))
+    detail = f": {detail}" if detail else ""
+    for secret in pod["spec"].get("imagePullSecrets") or ():
+        if (yield from is_missing(SECRETS, secret["name"], pod["metadata"]["namespace"])):
+            return Reason(
+                f"{name}: the {where} cannot be pulled{detail}; secret/{secret['name']} (spec.imagePullSecrets) "
+                "does not exist",
+                f"kubectl create secret docker-registry{namespace_flag(pod)} {secret['name']}",
+            )
+    return Reason(
+        f"{name}: the {where} cannot be pulled{detail}",
+        "Correct the name or tag, or set imagePullSecrets if the registry wants a password.",
+    )
+
+
+def _explain_config_error(pod: Object, container: Object, waiting: Object) -> Reason:
+    detail = to_clause(waiting.get("message") or waiting["reason"])
+    return Reason(
+        f"{object_title(PODS, pod)}: container {container['name']} cannot be created: {detail}",
+        f"Create what is missing in namespace {pod['metadata']['namespace']}, or correct env and envFrom."
+        if "not found" in detail or "find key" in detail
+        else "Correct the container's settings.",
+    )
+
+
+def _explain_crash(pod: Object, container: Object, status: Object, waiting: Object) -> Search[Reason]:
+    state, last = status.get("state") or {}, status.get("lastState") or {}
+    ended = state.get("terminated") or last.get("terminated") or {}
+    code, count = ended.get("exitCode"), status.get("restartCount", 0)
+    name = f"container {container['name']} of {object_title(PODS, pod)}"
+    logs = (
+        f"kubectl logs{namespace_flag(pod)} {pod['metadata']['name']} -c "
+        f"{container['name']}{' --previous' if count else ''}"
+    )
+    times = f", {count} restart{'s' if count != 1 else ''} so far" if count else ""
+    if ended.get("reason") == OUT_OF_MEMORY:
+        limit = ((container.get("resources") or {}).get("limits") or {}).get("memory")
+        bound = f"its memory limit of {limit} (resources.limits.memory)" if limit else "the memory of the node"
+        return Reason(
+            f"{name} was killed because it used more than {bound}{times}", "Raise the limit, or use less memory."
+        )
+    if (container.get("lifecycle") or {}).get("postStart") and (
+        hook := (yield from find_latest_event(pod, HOOK_FAILED))
+    ):
+        return Reason(
+            f"{name} is ended because lifecycle.postStart fails: {to_clause(hook.get('message', ''))}{times}",
+            "Correct the hook, or remove it.",
+        )
+    if code is None:
+        return Reason(
+            f"{name} cannot be started: {to_clause(waiting.get('message') or waiting.get('reason', ''))}",
+            "Correct command and args, or use an image that has the program.",
+        )
+    if code in (KILLED, 143, 0) or ended.get("reason") == "Completed":
+        probe = yield from find_latest_event(pod, "Unhealthy")
+        if probe is not None and str(probe.get("message", "")).startswith(("Liveness", "Startup")):
+            return Reason(
+                f"{name} is restarted because its probe fails: {to_clause(probe['message'])}{times}",
+                "Correct the probe, give it more time (initialDelaySeconds, failureThreshold), or mend the program.",
+            )
+    if code == 0:
+        policy = pod["spec"].get("restartPolicy", "Always")
+        return Reason(
+            f"{name} ends by itself with exit code 0, and restartPolicy {policy} starts it again{times}",
+            "Let the program run in the foreground, or use a Job.",
+        )
+    meaning = EXIT_CODE_MEANINGS.get(code) or (f"killed by {SIGNALS[code]}" if code in SIGNALS else "")
+    last_message = to_clause(ended.get("message") or "")
+    if not last_message:
+        running = bool(state.get("running") or state.get("waiting"))
+        last_message = pick_error_line((yield from read_log(pod, container["name"], previous=running and count > 0)))
+    details = "".join(f": {text}" for text in (meaning, last_message) if text)
+    never_ran = ended.get("reason") == "StartError"
+    remedy = "Correct its command, image or mounts." if never_ran else f"Read its log: {logs}"
+    return Reason(f"{name} ended with exit code {code}{details}{times}", remedy)
+
+
+def explain_not_ready(pod: Object) -> Search[Reason | None]:
+    """Explains a pod whose containers run but which is not ready, and so gets no traffic."""
+    name = object_title(PODS, pod)
+    lingering = _explain_lingering_containers(pod)
+    if lingering is not None:
+        return lingering
+    waiting = [
+        container["name"] for container, status in iter_containers(pod) if status and not status.get("ready", True)
+    ]
+    gates = {gate["conditionType"] for gate in pod["spec"].get("readinessGates") or ()}
+    true_conditions = {
+        pod_condition["type"]
+        for pod_condition in (pod.get("status") or {}).get("conditions") or ()
+        if pod_condition["status"] == "True"
+    }
+    if gates - true_conditions and not waiting:
+        missing = ", ".join(sorted(gates - true_conditions))
+        return Reason(
+            f"{name} is not ready: its readiness gate {missing} is not True", "Its controller sets the condition."
+        )
+    event = yield from find_latest_event(pod, "Unhealthy")
+    if event is not None:
+        return Reason(
+            f"{name} is not ready: {to_clause(event.get('message', ''))}",
+            "Check the path and port of the probe, and the log of the container.",
+        )
+    return (
+        _explain_pending_probe(
+            pod, next(candidate for candidate, _ in iter_containers(pod) if candidate["name"] == waiting[0])
+        )
+        if waiting
+        else None
+    )
+
+
+def _explain_pending_probe(pod: Object, container: Object) -> Reason:
+    """Explains a container whose readiness probe has no result yet."""
+    name, probe = container["name"], container.get("readinessProbe") or {}
+    prefix = f"{object_title(PODS, pod)} is not ready: container {name}"
+    delay = probe.get("initialDelaySeconds")
+    begins = f", which begins {delay} s after its start (initialDelaySeconds)" if delay else ""
+    return Reason(
+        f"{prefix} has not passed its readiness probe yet{begins}",
+        f"Wait, or read its log: kubectl logs{namespace_flag(pod)} {pod['metadata']['name']} -c {name}",
+    )
+
+
+def _explain_lingering_containers(pod: Object) -> Reason | None:
+    """Explains a pod that does not complete because some of its containers have ended while others still run."""
+    statuses = (pod.get("status") or {}).get("containerStatuses") or ()
+    done = [status["name"] for status in statuses if "terminated" in (status.get("state") or {})]
+    running = [status["name"] for status in statuses if "running" in (status.get("state") or {})]
+    if not done or not running or pod["spec"].get("restartPolicy") == "Always":
+        return None
+    return Reason(
+        f"{object_title(PODS, pod)} does not complete: container {format_names(done)} has ended, "
+        f"but {format_names(running)} still runs",
+        "Wait. If that is a sidecar, move it to initContainers with restartPolicy: Always, so that it ends by itself.",
+    )

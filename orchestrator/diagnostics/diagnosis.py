@@ -1,0 +1,154 @@
+"""The entry point of the package: explains one object of any kind."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.kinds import (
+    CERTIFICATESIGNINGREQUESTS,
+    CRONJOBS,
+    DAEMONSETS,
+    DEPLOYMENTS,
+    ENDPOINTS,
+    ENDPOINTSLICES,
+    EVENTS,
+    HORIZONTALPODAUTOSCALERS,
+    INGRESSES,
+    JOBS,
+    NAMESPACES,
+    NETWORKPOLICIES,
+    NODES,
+    PERSISTENTVOLUMECLAIMS,
+    PERSISTENTVOLUMES,
+    PODDISRUPTIONBUDGETS,
+    PODS,
+    REPLICASETS,
+    REPLICATIONCONTROLLERS,
+    RESOURCECLAIMS,
+    RESOURCEQUOTAS,
+    SERVICES,
+    STATEFULSETS,
+    Kind,
+)
+from orchestrator.diagnostics.autoscaler import explain_autoscaler
+from orchestrator.diagnostics.budget import explain_budget, explain_drain
+from orchestrator.diagnostics.deleted import explain_deleted
+from orchestrator.diagnostics.deletion import explain_pending_deletion
+from orchestrator.diagnostics.devices import explain_resource_claim
+from orchestrator.diagnostics.job import explain_cronjob, explain_job
+from orchestrator.diagnostics.node import explain_static_pods
+from orchestrator.diagnostics.other import explain_certificate_request, explain_conditions, explain_quota
+from orchestrator.diagnostics.pod import explain_pod
+from orchestrator.diagnostics.policy import explain_network_policy
+from orchestrator.diagnostics.references import BINDING_KINDS, WEBHOOK_KINDS, explain_role_binding, explain_webhooks
+from orchestrator.diagnostics.search import Reason, Search, get_object, is_missing, list_objects, list_versions
+from orchestrator.diagnostics.service import explain_endpoints, explain_ingress, explain_service
+from orchestrator.diagnostics.storage import explain_claim, explain_volume
+from orchestrator.diagnostics.text import event_timestamp, object_title, to_clause
+from orchestrator.diagnostics.workload import explain_replicaset, explain_unready_pods, explain_workload
+
+REMOVAL_REASONS = frozenset(
+    ("Preempted", "TaintManagerEviction", "Evicted", "NodeControllerEviction", "OwnerRefInvalidNamespace")
+)
+"""Reasons of events that say why an object was removed."""
+Diagnoser = Callable[[Object], Search[Reason | None]]
+
+
+def _without_reads(diagnose: Callable[[Object], Reason | None]) -> Diagnoser:
+    """Wraps a function that needs only the object, and no reads, as a ``Diagnoser``."""
+
+    def run_diagnosis(obj: Object) -> Search[Reason | None]:
+        yield from ()
+        return diagnose(obj)
+
+    return run_diagnosis
+
+
+def _workload_diagnoser(kind: Kind) -> Diagnoser:
+    return lambda obj: explain_workload(kind, obj)
+
+
+def _explain_node(node: Object) -> Search[Reason | None]:
+    return (yield from explain_drain(node)) or (yield from explain_static_pods(node))
+
+
+def _explain_namespace(namespace: Object) -> Search[Reason | None]:
+    """Explains a namespace by its newest pod that has a problem."""
+    pods = yield from list_objects(PODS, namespace["metadata"]["name"])
+    reason = yield from explain_unready_pods(pods)
+    if reason is None:
+        return None
+    return Reason(reason.sentence, reason.next, (object_title(NAMESPACES, namespace), *reason.path))
+
+
+DIAGNOSERS: dict[Kind, Diagnoser] = {
+    PODS: explain_pod,
+    DEPLOYMENTS: _workload_diagnoser(DEPLOYMENTS),
+    STATEFULSETS: _workload_diagnoser(STATEFULSETS),
+    DAEMONSETS: _workload_diagnoser(DAEMONSETS),
+    REPLICATIONCONTROLLERS: _workload_diagnoser(REPLICATIONCONTROLLERS),
+    REPLICASETS: explain_replicaset,
+    JOBS: explain_job,
+    CRONJOBS: explain_cronjob,
+    NODES: _explain_node,
+    NAMESPACES: _explain_namespace,
+    ENDPOINTS: explain_endpoints,
+    ENDPOINTSLICES: explain_endpoints,
+    NETWORKPOLICIES: explain_network_policy,
+    **{kind: partial(explain_role_binding, kind) for kind in BINDING_KINDS},
+    **{kind: partial(explain_webhooks, kind) for kind in WEBHOOK_KINDS},
+    SERVICES: explain_service,
+    INGRESSES: explain_ingress,
+    PERSISTENTVOLUMECLAIMS: explain_claim,
+    RESOURCECLAIMS: explain_resource_claim,
+    HORIZONTALPODAUTOSCALERS: explain_autoscaler,
+    PODDISRUPTIONBUDGETS: explain_budget,
+    PERSISTENTVOLUMES: _without_reads(explain_volume),
+    RESOURCEQUOTAS: _without_reads(explain_quota),
+    CERTIFICATESIGNINGREQUESTS: _without_reads(explain_certificate_request),
+}
+
+
+def explain_object(kind: Kind, name: str, namespace: str = "") -> Search[Reason | None]:
+    """Why the object is in its state. None: nothing is wrong with it."""
+    kind = next((known for known in DIAGNOSERS if (known.group, known.resource) == (kind.group, kind.resource)), kind)
+    obj = yield from get_object(kind, name, namespace)
+    if obj is None:
+        if not (yield from is_missing(kind, name, namespace)):
+            return Reason(f"you may not read {kind.kind.lower()}/{name}", "kubectl auth can-i --list")
+        return (yield from _explain_missing_object(kind, name, namespace))
+    if kind != PODS:
+        deletion_reason = yield from explain_pending_deletion(kind, obj)
+        if deletion_reason is not None:
+            return deletion_reason
+    diagnoser = DIAGNOSERS.get(kind)
+    return explain_conditions(kind, obj) if diagnoser is None else (yield from diagnoser(obj))
+
+
+def _explain_missing_object(kind: Kind, name: str, namespace: str) -> Search[Reason]:
+    """Explains an object that does not exist.
+
+    Uses an event about its end, else who deleted it, else its last event. Events outlive their object by an hour.
+    """
+    object_name = f"{kind.kind.lower()}/{name}"
+    where = f" in {namespace}" if kind.namespaced else ""
+    field_selector = f"involvedObject.name={name},involvedObject.kind={kind.kind}"
+    events = yield from list_objects(EVENTS, namespace or "default", fields=field_selector)
+    ended = [event for event in events if event.get("reason") in REMOVAL_REASONS]
+    if not ended:
+        deleted = yield from explain_deleted(object_name, where, (yield from list_versions(kind, name, namespace)))
+        if deleted is not None:
+            return deleted
+    if not events:
+        return Reason(
+            f"{object_name} does not exist{where}, and no event of the last hour names it",
+            f"Check name and namespace: kubectl get {kind.resource} -A",
+        )
+    event = max(ended or events, key=event_timestamp)
+    return Reason(
+        f"{object_name} no longer exists{where}; the last event about it, at {event_timestamp(event)}: "
+        f"{event.get('reason')}, {to_clause(event.get('message', ''))}",
+        "Its workload replaces it, if it has one; otherwise create it again.",
+    )

@@ -1,0 +1,140 @@
+"""Why a pod does not run, is not ready, or ended."""
+
+from __future__ import annotations
+
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.kinds import NODES, PODS
+from orchestrator.diagnostics.containers import explain_not_ready, explain_not_running, explain_restarts
+from orchestrator.diagnostics.deletion import explain_pending_deletion
+from orchestrator.diagnostics.node import explain_node
+from orchestrator.diagnostics.scheduling import explain_unscheduled
+from orchestrator.diagnostics.search import Reason, Search, get_object, is_missing
+from orchestrator.diagnostics.text import (
+    find_condition,
+    find_latest_event,
+    is_condition_true,
+    namespace_flag,
+    object_title,
+    to_clause,
+)
+
+DISRUPTION_TEXTS = {
+    "PreemptionByScheduler": "was removed to make room for a pod of higher priority",
+    "DeletionByTaintManager": "was evicted because it does not tolerate a taint of its node",
+    "EvictionByEvictionAPI": "was evicted by request, as kubectl drain does",
+    "DeletionByPodGC": "was deleted because its node is gone",
+    "TerminationByKubelet": "was ended by its node",
+}
+"""The reasons of the condition ``DisruptionTarget``."""
+FAILURE_REMEDIES = {
+    "DeadlineExceeded": "Raise spec.activeDeadlineSeconds, or make the work shorter.",
+    "Evicted": "Request as much as the pod uses (resources.requests), or free room on the node.",
+}
+"""What to do after a failure of a whole pod, by ``status.reason``."""
+REJECTION_REASONS = ("NodeAffinity", "NodePorts", "TaintToleration")
+"""Reasons for which a kubelet refuses a pod, besides a lack of resources."""
+
+
+def explain_pod(pod: Object) -> Search[Reason | None]:
+    name = object_title(PODS, pod)
+    disrupted = _explain_disruption(name, pod)
+    if disrupted is not None:
+        node_reason = yield from _explain_lost_node(name, pod)
+        if node_reason is None or not pod["metadata"].get("deletionTimestamp"):
+            return disrupted
+        return Reason(
+            f"{disrupted.sentence}; it stays, because {node_reason.sentence}",
+            _suggest_out_of_service_taint(pod),
+            node_reason.path,
+        )
+    status = pod.get("status") or {}
+    if pod["metadata"].get("deletionTimestamp"):
+        deletion_reason = yield from explain_pending_deletion(PODS, pod)
+        return deletion_reason or (yield from _explain_termination(name, pod))
+    if status.get("phase") == "Failed" and status.get("reason"):
+        return Reason(
+            f"{name} failed with {status['reason']}: {to_clause(status.get('message', ''))}",
+            _suggest_failure_remedy(status["reason"], pod),
+        )
+    unscheduled = yield from explain_unscheduled(pod)
+    if unscheduled is not None:
+        return unscheduled
+    if status.get("phase") == "Succeeded":
+        return None
+    if is_condition_true(pod, "Ready"):
+        return _explain_pending_resize(name, pod) or (yield from explain_restarts(pod))
+    node_reason = yield from _explain_lost_node(name, pod)
+    return node_reason or (yield from explain_not_running(pod)) or (yield from explain_not_ready(pod))
+
+
+def _suggest_failure_remedy(reason: str, pod: Object) -> str:
+    if reason.startswith("OutOf") or reason in REJECTION_REASONS:
+        node = pod["spec"].get("nodeName")
+        return f"{node} refused it. Leave spec.nodeName to the scheduler, or name a node that fits, in a new pod."
+    return FAILURE_REMEDIES.get(reason, "Its workload replaces it, if it has one; otherwise create it again.")
+
+
+def _explain_pending_resize(name: str, pod: Object) -> Reason | None:
+    for type in ("PodResizePending", "PodResizeInProgress"):
+        resize = find_condition(pod, type)
+        if resize is not None and resize["status"] == "True" and resize.get("reason"):
+            return Reason(
+                f"{name} keeps its earlier resources, because its resize is held up ({resize['reason']}): "
+                f"{to_clause(resize.get('message', ''))}",
+                f"Ask for other resources, or make room on {pod['spec'].get('nodeName')}.",
+            )
+    return None
+
+
+def _explain_disruption(name: str, pod: Object) -> Reason | None:
+    target = find_condition(pod, "DisruptionTarget")
+    if target is None or target["status"] != "True":
+        return None
+    description = DISRUPTION_TEXTS.get(target.get("reason", ""), "was disrupted")
+    return Reason(
+        f"{name} {description}: {to_clause(target.get('message', ''))}", "Its workload replaces it, if it has one."
+    )
+
+
+def _suggest_out_of_service_taint(pod: Object) -> str:
+    taint = f"kubectl taint nodes {pod['spec'].get('nodeName')} node.kubernetes.io/out-of-service=:NoExecute"
+    return f"Check the machine, its network and its kubelet. If it is off for good: {taint}"
+
+
+def _explain_termination(name: str, pod: Object) -> Search[Reason]:
+    node_reason = yield from _explain_lost_node(name, pod)
+    if node_reason is not None:
+        return Reason(
+            f"{name} is being deleted, but its node cannot confirm it: {node_reason.sentence}",
+            _suggest_out_of_service_taint(pod),
+        )
+    hook = yield from find_latest_event(pod, "FailedPreStopHook")
+    if hook is not None:
+        return Reason(
+            f"{name} is being deleted; its preStop hook failed: {to_clause(hook.get('message', ''))}",
+            "Correct lifecycle.preStop; the pod ends without it.",
+        )
+    grace = pod["metadata"].get("deletionGracePeriodSeconds", 30)
+    return Reason(
+        f"{name} is being deleted; its containers have {grace} s to end (terminationGracePeriodSeconds)",
+        f"Wait, or end it at once: kubectl delete{namespace_flag(pod)} {name} --grace-period=1",
+    )
+
+
+def _explain_lost_node(name: str, pod: Object) -> Search[Reason | None]:
+    node_name = pod["spec"].get("nodeName")
+    if not node_name:
+        return None
+    node = yield from get_object(NODES, node_name)
+    if node is None:
+        if not (yield from is_missing(NODES, node_name)):
+            return None
+        return Reason(
+            f"{name} cannot run: its node {node_name} (spec.nodeName) does not exist",
+            "Leave spec.nodeName to the scheduler, or start that node.",
+        )
+    if is_condition_true(node, "Ready"):
+        return None
+    reason = explain_node(node)
+    cause = reason.sentence if reason else f"node/{node_name} is not ready"
+    return Reason(f"{name} cannot be reached: {cause}", reason.next if reason else "", (f"node/{node_name}",))

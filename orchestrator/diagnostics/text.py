@@ -1,0 +1,92 @@
+"""Helpers for sentences about objects. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.kinds import EVENTS, Kind
+from orchestrator.diagnostics.search import Search, list_objects
+
+MAX_LISTED = 3
+"""The most names that a sentence lists before it says "and N more"."""
+
+
+def object_title(kind: Kind, obj: Object) -> str:
+    """The object's kind and name, such as ``deployment/web``."""
+    return f"{kind.kind.lower()}/{obj['metadata']['name']}"
+
+
+def namespace_flag(obj: Object) -> str:
+    """The option that selects the object's namespace in a command; "" for the default one."""
+    namespace = obj["metadata"].get("namespace", "default")
+    return "" if namespace == "default" else f" -n {namespace}"
+
+
+def get_labels(obj: Object) -> Mapping[str, str]:
+    return obj["metadata"].get("labels") or {}
+
+
+def find_condition(obj: Object, type: str) -> Object | None:
+    for entry in (obj.get("status") or {}).get("conditions") or ():
+        if entry["type"] == type:
+            matching: Object = entry
+            return matching
+    return None
+
+
+def is_condition_true(obj: Object, type: str) -> bool:
+    matching = find_condition(obj, type)
+    return matching is not None and matching["status"] == "True"
+
+
+def format_names(names: Iterable[str], none: str = "none") -> str:
+    """Formats names for a sentence, such as ``a, b, c and 4 more``."""
+    known = sorted(set(names))
+    if not known:
+        return none
+    more = len(known) - MAX_LISTED
+    return ", ".join(known[:MAX_LISTED]) + (f" and {more} more" if more > 0 else "")
+
+
+def format_labels(labels: Mapping[str, Any]) -> str:
+    return ",".join(f"{name}={value}" for name, value in sorted(labels.items()))
+
+
+def format_taint(taint: Object) -> str:
+    """Formats a taint, such as ``gpu=yes:NoSchedule``."""
+    return f"{taint['key']}{'=' + taint['value'] if taint.get('value') else ''}:{taint['effect']}"
+
+
+def to_clause(text: str) -> str:
+    """The text on one line, without a full stop at the end."""
+    return " ".join(text.split()).rstrip(".")
+
+
+def event_timestamp(event: Object) -> str:
+    series = event.get("series") or {}
+    return str(
+        series.get("lastObservedTime")
+        or event.get("lastTimestamp")
+        or event.get("eventTime")
+        or event["metadata"].get("creationTimestamp")
+        or ""
+    )
+
+
+def find_latest_event(obj: Object, *reasons: str) -> Search[Object | None]:
+    """The newest event about ``obj`` with one of these reasons."""
+    fields = f"involvedObject.uid={obj['metadata'].get('uid', '')}"
+    events = yield from list_objects(EVENTS, obj["metadata"].get("namespace") or "default", fields=fields)
+    matching = [event for event in events if event.get("reason") in reasons]
+    return max(matching, key=event_timestamp, default=None)
+
+
+def describe_writer(by: str) -> str:
+    """The writer of a change, as a sentence names it."""
+    if by.startswith("control-plane/controllers/"):
+        return f"the {by.rpartition('/')[2]} controller"
+    if by.startswith("system:node:"):
+        return f"the kubelet of {by.removeprefix('system:node:')}"
+    return "the scheduler" if by in ("system:kube-scheduler", "control-plane/scheduler") else by or "an unknown user"

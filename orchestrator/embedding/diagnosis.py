@@ -1,0 +1,60 @@
+"""Performs the reads of a diagnosis with the client of an embedded cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from actors import Ref
+from orchestrator.apimachinery.encoded import EncodedObject, Object
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apiserver.frontend_messages import ServerRequest
+from orchestrator.client.client import Client
+from orchestrator.client.kinds import Kind
+from orchestrator.client.protocol import Identity
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.identities import ADMIN_IDENTITY
+from orchestrator.diagnostics.diagnosis import explain_object
+from orchestrator.diagnostics.report import format_chain
+from orchestrator.diagnostics.search import ReadObjects, ReadQuery, Reason, Subject, run_search_async
+from orchestrator.ui import reads
+from orchestrator.ui.reasons import build_chain_response
+
+
+async def find_reason(
+    client: Client, api: Ref[ServerRequest], identity: Identity, kind: Kind, name: str, namespace: str
+) -> Reason | None:
+    """Why the object is in its state. None: nothing is wrong with it."""
+
+    async def perform_read(query: ReadQuery) -> Any:
+        if not isinstance(query, ReadObjects):
+            return await reads.perform_read(api, identity, query)
+        if not query.name:
+            listing = await client.list(query.kind, query.namespace, labels=query.labels, fields=query.fields)
+            return listing.objects()
+        try:
+            return await client.get(query.kind, query.name, query.namespace)
+        except StatusError as error:
+            if error.code != 404:
+                raise
+            return None
+
+    return await run_search_async(explain_object(kind, name, namespace if kind.namespaced else ""), perform_read)
+
+
+async def causal_chain_lines(
+    api: Ref[ServerRequest], config: ClusterConfig, kind: Kind, name: str, namespace: str, now: float
+) -> list[str]:
+    """What ``podium why`` prints after its first line."""
+
+    async def replay_scheduling(key: str, node: str, objects: Mapping[str, Sequence[EncodedObject]]) -> Object:
+        from orchestrator.scheduler.replay import explain_placement
+
+        # The scheduling decision is replayed on the event loop, because a deterministic loop has no threads.
+        return explain_placement(config.scheduler, key, node, objects)
+
+    return list(
+        format_chain(
+            await build_chain_response(api, ADMIN_IDENTITY, Subject(kind, namespace, name), replay_scheduling), now
+        )
+    )

@@ -1,0 +1,285 @@
+"""The HTTPS port of an embedded cluster: its clients are hit by the same faults as the components."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+import time
+from collections.abc import Callable
+from contextvars import ContextVar
+from functools import partial
+from typing import Any, Protocol
+from urllib.parse import unquote
+
+from aiohttp import web
+
+from actors import Actor, Clock, LoopClock
+from orchestrator.api.schema import Resource
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apiserver.http.paths import parse_resource_path
+from orchestrator.apiserver.http.query import parse_boolean
+from orchestrator.apiserver.http.routing import Access, Exchange, Handler, Middleware, Route
+from orchestrator.apiserver.http.server import HttpServer, read_body
+from orchestrator.apiserver.http.verbs import METHODS
+from orchestrator.apiserver.http.watch_stream import SENT_AS_EVENT, send_watch_error
+from orchestrator.apiserver.http.watching import WatchSink
+from orchestrator.client.errors import TransportError
+from orchestrator.client.protocol import ApiRequest, Identity, Request, Response, Target, Verb
+from orchestrator.embedding.faults import Outage
+from orchestrator.embedding.injection.active_faults import ClientCall
+from orchestrator.embedding.injection.delayed_watcher import DelayedWatcher
+from orchestrator.embedding.injection.links import SimulatedLinks
+from orchestrator.embedding.request_log import RequestLog
+from orchestrator.embedding.virtual_time.clock import VirtualClock
+from orchestrator.embedding.virtual_time.guest import GuestGroup
+from orchestrator.embedding.virtual_time.pace import TimePacer
+from orchestrator.store.protocol import Changes
+
+ADVANCE_PATH = "/podium/v1/advance"
+STREAMING_SUBRESOURCES = ("log", "exec", "attach", "portforward", "proxy")
+"""Streaming subresources, whose requests do not go through ``ask``."""
+DECODED_REQUEST: ContextVar[Request | None] = ContextVar("decoded", default=None)
+"""The decoded form of the request that the current task answers."""
+IS_GUEST_REQUEST: ContextVar[bool] = ContextVar("of_guest", default=False)
+"""Whether the client of the current request runs on the cluster's clock."""
+TORN_RESPONSE = b"HTTP/1.1"
+"""What a client gets in an outage before its connection breaks. The port cannot refuse connections, because it takes
+``heal`` too; and if a connection breaks before the first byte, client-go hides the outage by ten seconds of retries."""
+REQUEST_SECONDS = 1.0
+"""Virtual time stands still for this long while a request is performed. A longer request may itself wait for virtual
+time to pass."""
+REACTION_SECONDS = 0.15
+"""Virtual time stands still for this long after a client got a response or an event: kopf collects events for 0.1 s."""
+
+
+class ControlRoutes(Protocol):
+    """Answers requests to ``paths``, which no fault hits."""
+
+    @property
+    def paths(self) -> tuple[str, ...]: ...
+
+    def state(self) -> Object: ...
+
+    async def handle_post(self, path: str, body: bytes) -> Object: ...
+
+
+class HttpWatch:
+    """An open watch of a client. ``serving`` is the task that writes its events."""
+
+    def __init__(self, call: ClientCall, request: web.BaseRequest, serving: asyncio.Task[web.StreamResponse]) -> None:
+        self.call = call
+        self._request = request
+        self._serving = serving
+        self.is_silent = False
+
+    def silence(self) -> None:
+        self.is_silent = True
+        self._serving.cancel()
+
+    def end(self) -> None:
+        _abort_connection(self._request)
+
+
+class EventSink(DelayedWatcher):
+    """Receives the events of a watch. ``on_events`` is called for each frame that reaches the client."""
+
+    def __init__(self, inner: Actor, lag: Callable[[], float], on_events: Callable[[], None]) -> None:
+        super().__init__(inner, lag, lambda: False)
+        self._on_events = on_events
+
+    async def receive(self, message: object) -> Any:
+        if isinstance(message, Changes) and message.events:
+            self._on_events()
+        return await super().receive(message)
+
+
+class EmbeddedServer(HttpServer):
+    """The HTTPS server of an embedded cluster. Requests wait until ``usable`` is set, as on a slow server.
+
+    ``listener`` accepts connections before the start and during restarts.
+    """
+
+    def __init__(
+        self,
+        links: SimulatedLinks,
+        usable: asyncio.Event,
+        listener: socket.socket | None,
+        request_log: RequestLog,
+        start_time: float,
+        *args: Any,
+        **options: Any,
+    ) -> None:
+        super().__init__(*args, listener=listener, **options)
+        self._links = links
+        self._usable = usable
+        self.switches: ControlRoutes | None = None
+        """The handler of the routes that control time and faults; None if they are not served."""
+        self.requests = 0
+        """How many requests clients have made."""
+        self.guests = GuestGroup()
+        """The client programs that run on the cluster's clock."""
+        self.pace: TimePacer | None = None
+        """Records each request, if clients set the pace of virtual time."""
+        self._in_flight = 0
+        self.asked = request_log
+        self._start_time = start_time
+
+    @property
+    def clients(self) -> int:
+        """The number of open connections of clients that do not follow the cluster's virtual time."""
+        return sum(not self._is_guest(connection.transport) for connection in self._server.connections)
+
+    def is_awaited(self) -> bool:
+        """Whether a client waits for the cluster, as ``pace`` sees it."""
+        pace, now = self.pace, time.monotonic()
+        return pace is not None and pace.is_client_waiting(self._server.connections, now, in_flight=self._in_flight)
+
+    def _is_guest(self, transport: asyncio.BaseTransport | None) -> bool:
+        peer = transport.get_extra_info("peername") if transport is not None else None
+        return peer is not None and self.guests.have(peer[1])
+
+    def rest(self, seconds: float) -> None:
+        """Let virtual time wait for the client of the current request, if it runs in real time."""
+        if not IS_GUEST_REQUEST.get() and isinstance(self._links.clock, VirtualClock):
+            self._links.clock.rest(seconds)
+
+    def list_routes(self) -> list[Route]:
+        routes = super().list_routes()
+        if self.switches is None:
+            return routes
+        handler = partial(self._serve_control_request, self.switches)
+        return [
+            *(Route(("GET", "POST"), path, handler, Access.PATH_AUTHORIZED) for path in self.switches.paths),
+            *routes,
+        ]
+
+    def list_middleware(self) -> list[Middleware]:
+        return [*super().list_middleware(), Middleware(self.intercept_request, Access.AUTHENTICATED)]
+
+    async def intercept_request(self, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
+        """Middleware that paces virtual time by the request, logs the request, and applies the faults in force."""
+        request = exchange.request
+        await self._usable.wait()
+        if self.switches is not None and request.path in self.switches.paths:  # these routes may advance virtual time
+            return await call_next(exchange)
+        read = request.path_qs if request.method == "GET" else ""
+        polls = self.pace is not None and self.pace.record_request(request.protocol, read, time.monotonic())
+        self._in_flight += 1
+        try:
+            # With a rest after each response, a client that polls quickly would keep time from ever jumping.
+            return await self._serve_client(call_next, exchange, pause_time=not polls)
+        finally:
+            self._in_flight -= 1
+
+    async def _serve_client(self, call_next: Handler, exchange: Exchange, *, pause_time: bool) -> web.StreamResponse:
+        request = exchange.request
+        self.requests += 1
+        guest = self._is_guest(request.transport)
+        IS_GUEST_REQUEST.set(guest)
+        if pause_time:
+            self.rest(REQUEST_SECONDS)
+        call = describe_call(request, exchange.user, None if guest else LoopClock())
+        DECODED_REQUEST.set(None)
+        at, code = self.context.clock.monotonic() - self._start_time, 0
+        try:
+            response = await self._serve_with_faults(call, call_next, exchange)
+            code = response.status
+            return response
+        except StatusError as error:
+            code = error.code
+            raise
+        finally:
+            if pause_time:
+                self.rest(REACTION_SECONDS)
+            if call.requests[0].verb != Verb.WATCH or code >= 400:
+                self.asked.add(at, call, code, DECODED_REQUEST.get())
+
+    async def _serve_with_faults(self, call: ClientCall, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
+        """Answer a request with the faults that are in force."""
+        request = exchange.request
+        is_watch = call.requests[0].verb == Verb.WATCH
+        try:
+            await self._links.apply_request_faults(call)
+            if is_watch:
+                await self._links.raise_if_rejected(call)
+                return await self._serve_cuttable_watch(call, call_next, exchange)
+            if call.requests[0].target.subresource in STREAMING_SUBRESOURCES:
+                await self._links.raise_if_rejected(call)
+            if call.url:  # The request is not for a resource, so it never reaches ``ask``.
+                return await self._links.call_with_faults(call, lambda: call_next(exchange))
+            return await call_next(exchange)
+        except TransportError as lost:
+            if request.transport is not None and self._links.faults.find_matching(Outage, call):
+                request.transport.write(TORN_RESPONSE)
+            _abort_connection(request)
+            raise ConnectionResetError(str(lost)) from lost
+        except StatusError as error:
+            if is_watch and error.code in SENT_AS_EVENT:
+                return await send_watch_error(
+                    request, self._negotiate_format(request), error.status, self._generate_audit_id()
+                )
+            raise
+
+    async def _serve_control_request(self, controls: ControlRoutes, exchange: Exchange) -> web.StreamResponse:
+        """Report the state of time and faults (GET), or change that state (POST)."""
+        request = exchange.request
+        if request.method == "GET":
+            return web.json_response(controls.state())
+        answer = await controls.handle_post(request.path, await read_body(request))
+        if self.pace is not None:
+            self.pace.reset_waits(pause=request.path == ADVANCE_PATH)
+        return web.json_response(answer)
+
+    async def ask(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
+        DECODED_REQUEST.set(call.request)
+        clock = None if IS_GUEST_REQUEST.get() else LoopClock()
+        return await self._links.call_with_faults(
+            describe_call(request, call.identity, clock),
+            lambda: super(EmbeddedServer, self).ask(request, call, seconds),
+        )
+
+    def sink(self, resource: Resource) -> Callable[[asyncio.Queue[Any]], Actor]:
+        links, kind = self._links, resource.plural
+        on_events = (lambda: None) if IS_GUEST_REQUEST.get() else (lambda: self.rest(REACTION_SECONDS))
+        return lambda frames: EventSink(WatchSink(frames), lambda: links.draw_watch_lag(kind), on_events)
+
+    async def _serve_cuttable_watch(
+        self, call: ClientCall, call_next: Handler, exchange: Exchange
+    ) -> web.StreamResponse:
+        """Serve a watch in a task of its own: once that is cancelled, the connection stays open and silent."""
+        self.rest(REACTION_SECONDS)
+        serving = asyncio.create_task(call_next(exchange), name=f"watch of {call.user}")
+        watch = HttpWatch(call, exchange.request, serving)
+        self._links.register_watch(watch)
+        self.asked.add(self.context.clock.monotonic() - self._start_time, call, 200, None)
+        try:
+            return await serving
+        except asyncio.CancelledError:
+            if watch.is_silent:
+                with self._streams.track():
+                    # Keep the connection open until the client disconnects or the cluster stops.
+                    await asyncio.Event().wait()
+            raise
+        finally:
+            self._links.unregister_watch(watch)
+
+
+def describe_call(request: web.BaseRequest, identity: Identity, clock: Clock | None) -> ClientCall:
+    """The call that ``request`` makes. ``clock`` is the one that its client uses; None: the cluster's."""
+    text = unquote(request.path)
+    path = parse_resource_path(text)
+    verbs = METHODS.get(request.method, (Verb.GET, Verb.GET))
+    agent = request.headers.get("User-Agent", "")
+    if path is None:
+        return ClientCall(identity.user, (Request(verbs[1], Target("", "", "")),), agent, text, clock)
+    verb = verbs[bool(path.target.name)]
+    if request.method == "GET" and (path.watch or parse_boolean(request.query.get("watch", "false"))):
+        verb = Verb.WATCH
+    return ClientCall(identity.user, (Request(verb, path.target),), agent, "", clock)
+
+
+def _abort_connection(request: web.BaseRequest) -> None:
+    """End the connection without a response."""
+    if request.transport is not None:
+        request.transport.abort()

@@ -1,0 +1,52 @@
+"""The HTTPS side of an embedded cluster: a free port, and keys of its own."""
+
+from __future__ import annotations
+
+import json
+import os
+import socket
+import tempfile
+import time
+from collections.abc import Iterable
+from dataclasses import replace
+from pathlib import Path
+
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.keys import Pki, load_or_create_pki
+
+HOST = "127.0.0.1"
+RAM_DIRECTORIES = (Path("/dev/shm"),)
+"""RAM-backed directories for keys. ``ssl`` loads keys only from files, which on a disk may take longer to delete than
+the keys take to create."""
+
+
+def listen_on_loopback() -> socket.socket:
+    """Listen on a free loopback port. Binding it now keeps clusters that start at the same time from choosing the same
+    port, and connections wait until the cluster accepts them."""
+    return socket.create_server((HOST, 0))
+
+
+def first_writable(folders: Iterable[Path]) -> Path | None:
+    return next((folder for folder in folders if os.access(folder, os.W_OK | os.X_OK)), None)
+
+
+def prepare_pki(config: ClusterConfig, folder: Path | None = None) -> Pki:
+    """The keys of a served cluster, from ``folder`` if it has some already.
+
+    They are stored in the cluster's data directory; without one they are lost when it stops.
+    """
+    assert config.listen is not None, "only a cluster that listens needs keys"
+    url = f"https://{HOST}:{config.listen[1]}"
+    if config.data_dir is not None:
+        return load_or_create_pki(config, url, time.time())
+    if folder is not None:
+        return load_or_create_pki(replace(config, data_dir=folder), url, time.time())
+    with tempfile.TemporaryDirectory(prefix="podium-", dir=first_writable(RAM_DIRECTORIES)) as name:
+        return load_or_create_pki(replace(config, data_dir=Path(name)), url, time.time())
+
+
+def set_kubeconfig_namespace(kubeconfig: str, namespace: str) -> str:
+    """Return ``kubeconfig`` with the default namespace of its context replaced."""
+    document = json.loads(kubeconfig)
+    document["contexts"][0]["context"]["namespace"] = namespace
+    return json.dumps(document, indent=2) + "\n"

@@ -1,0 +1,34 @@
+"""Wraps the methods of ``cluster.faults`` as methods of other classes, with the same arguments."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Coroutine
+from functools import wraps
+from typing import Any, Concatenate, ParamSpec, TypeVar
+
+from orchestrator.embedding.injection.injector import Faults
+
+P = ParamSpec("P")
+T = TypeVar("T")
+Method = Callable[Concatenate[Faults, P], Coroutine[Any, Any, T]]
+
+
+def delegate_to_faults(method: Method[P, T]) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
+    """A method that calls ``method`` on the attribute ``faults`` of its object."""
+
+    @wraps(method)
+    async def call_fault_method(owner: Any, /, *args: P.args, **options: P.kwargs) -> T:
+        return await method(owner.faults, *args, **options)
+
+    return call_fault_method
+
+
+def make_blocking(method: Method[P, T]) -> Callable[Concatenate[Any, P], T]:
+    """A blocking wrapper of ``method``: it calls it on ``owner.injecting`` and runs it with ``owner.call``."""
+
+    @wraps(method)
+    def call_and_wait(owner: Any, /, *args: P.args, **options: P.kwargs) -> T:
+        result: T = owner.call(method(owner.injecting, *args, **options))
+        return result
+
+    return call_and_wait

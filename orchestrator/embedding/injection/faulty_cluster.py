@@ -1,0 +1,319 @@
+"""The composition root with links, disk, machines and registry that can fail."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from collections import Counter, deque
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Any, assert_never
+
+import msgspec
+
+from actors import Actor, ActorError, Ask, ChildSpec, Clock, Ref, Refused
+from actors.message import type_name
+from actors.system import Tap
+from orchestrator.client.client import Client
+from orchestrator.client.messages import InformerRequest
+from orchestrator.client.protocol import Identity
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.identities import build_node_identity
+from orchestrator.cluster.keys import Pki
+from orchestrator.cluster.membership import PeerTransportConfig
+from orchestrator.cluster.runtime import ClusterRuntime as Composition
+from orchestrator.embedding.errors import NoSuchNode, NotSimulated
+from orchestrator.embedding.faults import (
+    Ambush,
+    ClockSkew,
+    Compact,
+    CutWatches,
+    Delay,
+    Drop,
+    FailPull,
+    Falter,
+    Fault,
+    FaultActor,
+    Heal,
+    Kill,
+    Lag,
+    Late,
+    Lost,
+    Outage,
+    Partition,
+    PowerOff,
+    PowerOn,
+    Refuse,
+    SlowDisk,
+    TimeOut,
+    describe,
+)
+from orchestrator.embedding.https_server import EmbeddedServer
+from orchestrator.embedding.injection.delayed_watcher import DelayedWatcher
+from orchestrator.embedding.injection.disk import SimulatedDisk
+from orchestrator.embedding.injection.fault_validation import validate_fault
+from orchestrator.embedding.injection.link_transport import LinkTransport
+from orchestrator.embedding.injection.links import SimulatedLinks
+from orchestrator.embedding.request_log import RequestLog
+from orchestrator.embedding.virtual_time.guest import GuestGroup
+from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule
+from orchestrator.kubelet.runtime.runtime import MachineInfo
+from orchestrator.store import protocol
+
+FAULT_ACTOR_PATH = "faults"
+"""The path of the actor that injects faults. Faults never hit it."""
+
+MAX_RECENT_FAULTS = 100
+"""The maximum number of recent faults that are kept for a test's failure report."""
+FAULT_SECONDS = 600.0
+"""Time limit, on the cluster's clock, for putting one fault into effect."""
+
+
+class PoweredOffKubelet(Actor):
+    """Runs in place of the kubelet of a machine without power. It refuses every request."""
+
+    async def receive(self, message: object) -> None:
+        if isinstance(message, Ask):
+            raise Refused("no-power", f"{self.context.path} has no power")
+
+
+class FaultyCluster(Composition):
+    """The composition root with ``inject(fault)``."""
+
+    door_type = EmbeddedServer
+
+    def __init__(
+        self,
+        config: ClusterConfig,
+        *,
+        clock: Clock | None = None,
+        seed: int | None = None,
+        tap: Tap | None = None,
+        pki: Pki | None = None,
+        machine: MachineInfo | None = None,
+        peering: PeerTransportConfig | None = None,
+        disk: SimulatedDisk | None = None,
+        listener: socket.socket | None = None,
+        opening: Callable[[], object] = lambda: None,
+    ) -> None:
+        super().__init__(config, clock=clock, seed=seed, tap=tap, pki=pki, peering=peering, opening=opening)
+        self.asked_log = RequestLog()
+        self.door: EmbeddedServer | None = None
+        """The HTTPS port, if the cluster has one."""
+        self._listener = listener
+        self.guests = GuestGroup()
+        """Programs that run in this cluster's time."""
+        self.usable = asyncio.Event()
+        """Set once the cluster is ready to answer HTTPS clients."""
+        self.off: set[str] = set()
+        """Nodes without power."""
+        self.suffered: deque[str] = deque(maxlen=MAX_RECENT_FAULTS)
+        """The newest faults, a line each: when and what."""
+        self._start_time = 0.0
+        self.counts: Counter[str] = Counter()
+        """How often each fault was injected, and how often each of its effects occurred."""
+        self._machine = machine
+        self._failing_starts: Counter[str] = Counter()
+        """How many of the next starts of each actor fail."""
+        self._rules: tuple[Rule, ...] = ()
+        self._pull_failure_rules: dict[str, Rule] = {}
+        self._disk = disk or (SimulatedDisk() if config.data_dir is None else None)
+        if self._disk is not None:
+            self.memory = self._disk
+
+    async def _start_components(self) -> None:
+        system = self.system
+        self._start_time = system.clock.monotonic()
+        self.links = SimulatedLinks(
+            system.clock,
+            system.random_for("links"),
+            self._record_lost_request,
+            spawn=system.create_task,
+            kill=system.kill,
+            counts=self.counts,
+        )
+        if self._disk is not None:
+            self._disk.attach(system.clock, system.random_for("disk"), self.counts)
+        if self._machine is not None:
+            self.node_factory.world.machine = self._machine
+        if self._rules:
+            self._set_behaviours()
+        self._fault_actor = await system.spawn(FaultActor, self._apply_fault, name=FAULT_ACTOR_PATH)
+        await super()._start_components()
+
+    async def _stop_components(self) -> None:
+        await super()._stop_components()
+        if self._listener is not None:
+            self._listener.close()
+        self.links.heal()
+        await self.node_factory.world.cancel_coroutines()
+
+    def client_for(self, identity: Identity) -> Client:
+        """A client whose requests pass a link that can fail."""
+        return Client(LinkTransport(self.mailboxes.create_transport(identity), self.links, identity.user))
+
+    def make_door(self, *args: Any, **options: Any) -> EmbeddedServer:
+        self.door = self.door_type(
+            self.links, self.usable, self._listener, self.asked_log, self._start_time, *args, **options
+        )
+        self.door.guests = self.guests
+        return self.door
+
+    async def _spawn_informer(self, make: Callable[[], Actor], name: str) -> Ref[InformerRequest]:
+        kind = name.removeprefix("informer-")
+        return await super()._spawn_informer(
+            lambda: DelayedWatcher(
+                make(), lambda: self.links.draw_watch_lag(kind), lambda: self._should_start_fail(f"informers/{name}")
+            ),
+            name,
+        )
+
+    def _build_kubelet_spec(self, name: str) -> ChildSpec:
+        spec = super()._build_kubelet_spec(name)
+        make: Any = spec.factory
+
+        def make_kubelet(*args: Any) -> Actor:
+            if name in self.off:
+                return PoweredOffKubelet()
+            return DelayedWatcher(
+                make(*args),
+                lambda: self.links.draw_watch_lag(f"{name}/pods"),
+                lambda: self._should_start_fail(f"nodes/{name}"),
+            )
+
+        return msgspec.structs.replace(spec, factory=make_kubelet)
+
+    def _should_start_fail(self, path: str) -> bool:
+        """Whether the current start of the actor at ``path`` has to fail."""
+        if self._failing_starts[path] <= 0:
+            return False
+        self._failing_starts[path] -= 1
+        self.counts["start failed"] += 1
+        return True
+
+    def _record_lost_request(self, lost: Lost) -> None:
+        self._fault_actor.tell_nowait(lost)
+
+    def node_names(self) -> list[str]:
+        return self._list_node_names()
+
+    def behave(self, *rules: Rule) -> None:
+        """Set how containers behave from now on; the first matching rule applies."""
+        self._rules = rules
+        self._set_behaviours()
+
+    def _set_behaviours(self) -> None:
+        rules = (*self._pull_failure_rules.values(), *self._rules, *self.node_factory.rules)
+        self.node_factory.world.behaviours = Behaviours(rules)
+
+    async def inject(self, fault: Fault) -> bool:
+        """Put ``fault`` into effect. False: there was nothing to kill or cut.
+
+        Raises ``ValueError``, ``NoSuchNode`` and ``NotSimulated``.
+        """
+        validate_fault(fault)
+        if isinstance(fault, PowerOff | ClockSkew | FailPull) and self.node_factory.runtime != "simulated":
+            raise NotSimulated(describe(fault), f"simulated nodes, found the runtime {self.node_factory.runtime}")
+        if isinstance(fault, SlowDisk) and fault.seconds and self._disk is None:
+            raise NotSimulated(describe(fault), "a simulated disk, found a data directory")
+        for name in _affected_nodes(fault):
+            deleted = isinstance(fault, PowerOn) and self.node_factory.is_configured(name)
+            if name not in self._local_nodes and not deleted:
+                raise NoSuchNode(name, self._list_node_names())
+        done = await self._fault_actor.ask(fault, timeout=FAULT_SECONDS)
+        self.counts[type_name(type(fault)).rpartition(".")[2]] += done  # The keys are public and outlive a rename.
+        return done
+
+    def age(self) -> float:
+        """Seconds since the start, on the cluster's clock."""
+        return self.system.clock.monotonic() - self._start_time
+
+    def _apply_fault(self, fault: Fault) -> bool | Awaitable[bool]:
+        self.suffered.append(f"{self.age():8.3f} s  {describe(fault)}")
+        match fault:
+            case Kill(path=path):
+                return self.system.kill(path)
+            case Falter(path=path, times=times):
+                self._failing_starts[path] = times
+                return self.system.kill(path)
+            case PowerOff(node=name):
+                self.off.add(name)
+                self.node_factory.simulated[name].power_off()
+                self.system.kill(f"nodes/{name}")
+            case PowerOn(node=name):
+                return self._power_on(name)
+            case Partition(nodes=names):
+                for name in names:
+                    self.links.cut(build_node_identity(name).user)
+            case Drop() | Delay() | Late() | Refuse() | TimeOut():
+                self.links.faults.add(fault)
+            case Outage():
+                self.links.begin_outage(fault)
+            case Lag(seconds=seconds, kind=kind):
+                self.links.lags[kind] = seconds
+            case CutWatches(resource=resource, silent=silent, who=who):
+                return self.links.cut_watches(who, resource, silent=silent)
+            case Compact():
+                return self._compact_store()
+            case Ambush(path=path, user=user):
+                self.links.ambushes[user] = path
+            case SlowDisk(seconds=seconds):
+                self._set_disk_delay(seconds)
+            case FailPull(image=image, message=message):
+                self._fail_pull(image, message)
+            case ClockSkew(node=name, seconds=seconds):
+                self.node_factory.set_clock_skew(name, seconds)
+            case Heal():
+                self._heal_faults()
+            case _:
+                assert_never(fault)
+        return True
+
+    async def _power_on(self, name: str) -> bool:
+        self.off.discard(name)
+        if name in self._local_nodes:
+            self.system.kill(f"nodes/{name}")
+        else:
+            await self.begin_node(name)
+        return True
+
+    async def end_node(self, name: str) -> None:
+        """End a node, unless it is a configured machine without power, which registers again when power returns."""
+        if name not in self.off or not self.node_factory.is_configured(name):
+            self.off.discard(name)
+            await super().end_node(name)
+
+    async def _compact_store(self) -> bool:
+        try:
+            current = await self.store.ask(protocol.Get([]))
+            await self.store.ask(protocol.Compact(current.revision))
+        except ActorError:
+            return False
+        return True
+
+    def _set_disk_delay(self, seconds: float) -> None:
+        if self._disk is not None:
+            self._disk.slow_seconds = seconds
+
+    def _fail_pull(self, image: str, message: str) -> None:
+        if image:
+            self._pull_failure_rules[image] = Rule(Behaviour(pull_error=message), image=image)
+        else:
+            self._pull_failure_rules.clear()
+        self._set_behaviours()
+
+    def _heal_faults(self) -> None:
+        self.links.heal()
+        self._failing_starts.clear()
+        self._set_disk_delay(0.0)
+        self._fail_pull("", "")
+        for name in self._list_node_names():
+            self.node_factory.set_clock_skew(name, 0.0)
+
+
+def _affected_nodes(fault: Fault) -> Sequence[str]:
+    match fault:
+        case PowerOff(node=name) | PowerOn(node=name) | ClockSkew(node=name):
+            return [name]
+        case Partition(nodes=names):
+            return names
+    return ()

@@ -1,0 +1,147 @@
+"""The event loop of a program that runs on the cluster's clock, such as an operator under test.
+
+It runs within callbacks of the cluster's loop, in the same thread: whenever one of its sockets is ready, or one of its
+timers is due on the cluster's clock. So virtual time advances only when neither the cluster nor the program has work.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import selectors
+import socket
+import sys
+import threading
+import weakref
+from asyncio import events
+from collections.abc import Callable
+from contextlib import ExitStack
+from typing import Any, TypeVar
+
+from actors import Clock, Handle
+from orchestrator.embedding.virtual_time.clock import VirtualClock
+from orchestrator.embedding.virtual_time.wall_clock_patch import WallClockPatch
+
+MAX_ITERATIONS = 64
+"""The maximum number of consecutive iterations before this loop yields to the cluster's loop."""
+THREAD_SECONDS = 1.0
+"""The most real time for which virtual time stands still while a thread of the program works, such as a handler that is
+not async. A thread that works longer, such as a kopf daemon, continues in real time."""
+RESOLUTION_SECONDS = 1e-6
+"""How early a timer may fire. Virtual time is a sum of floats, so it has rounding errors."""
+AIOHTTP_CLEANUP_TIMER = ("aiohttp.helpers", "_weakref_handle")
+"""The timer by which a connection pool of aiohttp looks every 15 s for connections that were idle, in real time."""
+AIOHTTP_CLEANUP_DELAY_SECONDS = 86_400.0
+"""The extra delay of the ``AIOHTTP_CLEANUP_TIMER`` timer, so that it fires 7 times in a virtual week, not 40,000
+times."""
+T = TypeVar("T")
+
+
+class NonBlockingSelector(selectors.DefaultSelector):
+    """A selector that never blocks, because the cluster's loop does the waiting."""
+
+    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+        return super().select(0)
+
+
+class GuestLoop(asyncio.SelectorEventLoop):
+    """An event loop of asyncio within the running one. Signals stay with the process."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._cluster_clock = clock
+        self._polling_selector = NonBlockingSelector()
+        super().__init__(self._polling_selector)
+        self._clock_resolution = RESOLUTION_SECONDS
+        self._host_loop = asyncio.get_running_loop()
+        self._wall_clock_patch = WallClockPatch(clock) if isinstance(clock, VirtualClock) else None
+        self._sockets: weakref.WeakValueDictionary[int, socket.socket] = weakref.WeakValueDictionary()
+        """The connections that this loop has opened, by local port."""
+        self._due: float | None = None
+        self._timer: Handle | None = None
+        self._host_loop.add_reader(self._polling_selector.fileno(), self.run_due_work)
+
+    def time(self) -> float:
+        return self._cluster_clock.monotonic()
+
+    def call_at(  # type: ignore[override]
+        self, when: float, callback: Callable[..., Any], *args: Any, context: contextvars.Context | None = None
+    ) -> asyncio.TimerHandle:
+        if (getattr(callback, "__module__", ""), getattr(callback, "__name__", "")) == AIOHTTP_CLEANUP_TIMER:
+            when += AIOHTTP_CLEANUP_DELAY_SECONDS
+        return super().call_at(when, callback, *args, context=context)
+
+    def owns_port(self, port: int) -> bool:
+        """Whether ``port`` is the local port of an open connection of this loop."""
+        sock = self._sockets.get(port)
+        return sock is not None and sock.fileno() >= 0
+
+    def run_due_work(self) -> None:
+        """Do the work that is due now. Called in a callback of the cluster's loop, never in a task."""
+        hooks = sys.get_asyncgen_hooks()
+        with ExitStack() as stack:
+            if self._wall_clock_patch is not None:
+                stack.enter_context(self._wall_clock_patch)
+            self._thread_id = threading.get_ident()
+            sys.set_asyncgen_hooks(self._asyncgen_firstiter_hook, self._asyncgen_finalizer_hook)  # type: ignore[attr-defined]
+            events._set_running_loop(self)
+            try:
+                for _ in range(MAX_ITERATIONS):
+                    self._run_once()  # type: ignore[attr-defined]
+                    if not self._ready:  # type: ignore[attr-defined]
+                        break
+            finally:
+                events._set_running_loop(self._host_loop)
+                sys.set_asyncgen_hooks(*hooks)
+                self._thread_id = None  # type: ignore[assignment]
+        self._schedule_next_run()
+
+    def _schedule_next_run(self) -> None:
+        """Schedule the next turn for ready callbacks or the earliest timer. A ready socket triggers its own turn."""
+        if self._ready:  # type: ignore[attr-defined]
+            self._host_loop.call_soon(self.run_due_work)
+            return
+        scheduled: list[asyncio.TimerHandle] = self._scheduled  # type: ignore[attr-defined]
+        due = scheduled[0].when() if scheduled else None
+        if due == self._due:
+            return
+        if self._timer is not None:
+            self._timer.cancel()
+        self._due = due
+        self._timer = None if due is None else self._cluster_clock.call_later(due - self.time(), self._on_timer_due)
+
+    def _on_timer_due(self) -> None:
+        self._due = self._timer = None
+        self._host_loop.call_soon(self.run_due_work)
+
+    def release(self) -> None:
+        """Close the loop, whose tasks have ended."""
+        self._host_loop.remove_reader(self._polling_selector.fileno())
+        if self._timer is not None:
+            self._timer.cancel()
+        self.close()
+
+    async def sock_connect(self, sock: socket.socket, address: Any) -> None:
+        await super().sock_connect(sock, address)
+        if sock.family in (socket.AF_INET, socket.AF_INET6):
+            self._sockets[sock.getsockname()[1]] = sock
+
+    def run_in_executor(self, executor: Any, func: Callable[..., T], *args: Any) -> asyncio.Future[T]:  # type: ignore[override]
+        future = super().run_in_executor(executor, func, *args)
+        if isinstance(self._cluster_clock, VirtualClock) and self._wall_clock_patch is not None:
+            time_freeze = ExitStack()
+            time_freeze.enter_context(self._cluster_clock.outside())
+            time_freeze.enter_context(self._wall_clock_patch)
+            limit = self._host_loop.call_later(THREAD_SECONDS, time_freeze.close)
+
+            def unfreeze_time(_: object) -> None:
+                limit.cancel()
+                time_freeze.close()
+
+            future.add_done_callback(unfreeze_time)
+        return future
+
+    def add_signal_handler(self, sig: int, callback: Callable[..., object], *args: Any) -> None:  # type: ignore[override]
+        """Do nothing."""
+
+    def remove_signal_handler(self, sig: int) -> bool:
+        return False

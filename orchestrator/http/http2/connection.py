@@ -1,0 +1,335 @@
+"""An HTTP/2 connection with its streams, as both clients and servers need it (RFC 9113)."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, ClassVar, cast
+
+from h2.config import H2Configuration
+from h2.connection import H2Connection
+from h2.errors import ErrorCodes
+from h2.events import (
+    ConnectionTerminated,
+    DataReceived,
+    Event,
+    StreamEnded,
+    StreamReset,
+    TrailersReceived,
+    WindowUpdated,
+)
+from h2.exceptions import ProtocolError
+from h2.settings import SettingCodes, Settings
+from hyperframe.frame import GoAwayFrame
+from multidict import CIMultiDict
+
+from orchestrator.http.headers import HOP_BY_HOP
+from orchestrator.http.http2.body import StreamBody
+from orchestrator.http.http2.errors import StreamClosed
+
+STREAM_WINDOW = 256 * 1024
+"""The most unread bytes that a peer may send in one stream (its flow control window)."""
+CONNECTION_WINDOW = 1024 * 1024
+MAX_UNREAD = 8 * 1024 * 1024
+"""The peer has to wait once all streams together have this many unread bytes. Below this limit, a slow stream does not
+block the others."""
+MAX_UNSENT = 4 * 1024 * 1024
+"""The connection is aborted when its write buffer exceeds this size. Senders of data pause much earlier, so only
+replies to the peer's frames can fill it."""
+MAX_UNFINISHED = 2 * 1024 * 1024
+"""Maximum number of bytes received without completing a message. The headers of a request may have 1 MB."""
+FLUSH_BYTES = 64 * 1024
+MAX_STREAMS = 1000
+MAX_HEADER_BYTES = 64 * 1024
+
+Headers = Sequence[tuple[bytes, bytes]]
+_FORBIDDEN_HEADERS = frozenset(name.lower() for name in (*HOP_BY_HOP, "Host"))
+
+
+class GracefulH2Connection(H2Connection):
+    """The h2 state machine, changed so that accepted streams continue after the peer's GOAWAY (RFC 9113, section 6.8).
+
+    Unchanged, h2 would end the connection.
+    """
+
+    def _receive_goaway_frame(self, frame: GoAwayFrame) -> tuple[list[Any], list[Event]]:
+        event = ConnectionTerminated()
+        event.error_code, event.last_stream_id = frame.error_code, frame.last_stream_id
+        return [], [event]
+
+
+class Http2Stream:
+    """One request with its response. ``body`` is what the peer sends."""
+
+    def __init__(self, connection: Http2Connection, number: int) -> None:
+        self.connection = connection
+        self.number = number
+        self.body = StreamBody(self.acknowledge_read)
+        self.error: StreamClosed | None = None
+        self.sent = False
+        """Whether this side has sent everything."""
+        self.on_fail: Callable[[], object] | None = None
+        """Called when the peer or the connection ends the stream early."""
+        self._unacknowledged = 0
+        """Bytes that were consumed but not yet returned to the peer's flow control window."""
+        self._waiter: asyncio.Future[None] | None = None
+
+    def acknowledge_read(self, size: int) -> None:
+        """Record that the reader of ``body`` has consumed ``size`` bytes, for flow control."""
+        self._unacknowledged += size
+        if self._unacknowledged >= STREAM_WINDOW // 2 and not self.body.ended and self.error is None:
+            self.connection.increase_window(self._unacknowledged, self.number)
+            self._unacknowledged = 0
+        self.connection.acknowledge_read(size)
+
+    def wake_sender(self) -> None:
+        """Wake a blocked ``send``, so that it checks again whether it can continue."""
+        if self._waiter is not None and not self._waiter.done():
+            self._waiter.set_result(None)
+
+    def fail(self, code: int) -> None:
+        """Record that the peer has ended the stream early, or that the connection has ended."""
+        self._set_error(code)
+        if self.on_fail is not None:
+            self.on_fail()
+
+    def _set_error(self, code: int) -> None:
+        self.error = self.error or StreamClosed(code)
+        self.body.fail(self.error)
+        self.wake_sender()
+
+    async def send(self, data: bytes, *, end: bool = False) -> None:
+        """Send as fast as the peer reads. Raises ``StreamClosed``."""
+        frames, rest = self.connection.frames, memoryview(data)
+        while rest or end:
+            while (room := self.sendable_bytes(len(rest))) < min(1, len(rest)) or not self.connection.writable:
+                self._waiter = asyncio.get_running_loop().create_future()
+                try:
+                    await self._waiter
+                finally:
+                    self._waiter = None
+            chunk, rest = rest[:room], rest[room:]
+            last = end and not rest
+            frames.send_data(self.number, chunk, end_stream=last)
+            self.connection.flush_soon(room)
+            if last:
+                self.mark_sent()
+                return
+
+    def sendable_bytes(self, size: int) -> int:
+        """How many of ``size`` bytes fit into the next frame; less than 1 if the peer has to read first."""
+        if self.error is not None:
+            raise self.error
+        if not size:
+            return 0
+        frames = self.connection.frames
+        return min(size, frames.local_flow_control_window(self.number), frames.max_outbound_frame_size)
+
+    def send_headers(self, headers: Headers, *, end: bool = False) -> None:
+        if self.error is not None:
+            raise self.error
+        self.connection.frames.send_headers(self.number, headers, end_stream=end)
+        self.connection.flush_soon(0)
+        if end:
+            self.mark_sent()
+
+    def mark_sent(self) -> None:
+        """Record that this side has sent its whole message."""
+        self.sent = True
+        if self.body.ended:
+            self.connection.remove_stream(self)
+
+    def close(self, code: int) -> None:
+        """Release the stream. If it has not ended, the peer is notified that this side gives it up."""
+        if self.error is None and not (self.sent and self.body.ended):
+            self.connection.frames.reset_stream(self.number, code)
+            self.connection.flush_soon(0)
+            self._set_error(code)
+        self.body.take_buffered()
+        self.connection.remove_stream(self)
+
+
+class Http2Connection(asyncio.Protocol):
+    """An HTTP/2 connection. ``draining`` is set once either side has sent GOAWAY: no new streams are accepted then."""
+
+    client: ClassVar[bool]
+
+    def __init__(self) -> None:
+        config = H2Configuration(
+            client_side=self.client,
+            header_encoding=None,
+            normalize_outbound_headers=False,
+            validate_outbound_headers=False,
+        )
+        self.frames = GracefulH2Connection(config)
+        values = {
+            SettingCodes.INITIAL_WINDOW_SIZE: STREAM_WINDOW,
+            SettingCodes.MAX_HEADER_LIST_SIZE: MAX_HEADER_BYTES,
+            SettingCodes.MAX_CONCURRENT_STREAMS: MAX_STREAMS,
+        }
+        if self.client:
+            values[SettingCodes.ENABLE_PUSH] = 0
+        self.frames.local_settings = Settings(client=self.client, initial_values=values)
+        self.streams: dict[int, Http2Stream] = {}
+        self.writable = True
+        self.draining = False
+        self._unread = 0
+        self._unacknowledged = 0
+        self._unflushed = 0
+        self._unfinished = 0
+        self._flushing: asyncio.Handle | None = None
+        self.transport: asyncio.Transport
+
+    # The connection
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self.transport = cast(asyncio.Transport, transport)
+        self.frames.initiate_connection()
+        self.increase_window(CONNECTION_WINDOW - self.frames.inbound_flow_control_window)
+        self.flush()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self.draining = True
+        if self._flushing is not None:
+            self._flushing.cancel()
+        for stream in list(self.streams.values()):
+            stream.fail(ErrorCodes.INTERNAL_ERROR)
+        self.streams.clear()
+
+    def pause_writing(self) -> None:
+        self.writable = False
+
+    def resume_writing(self) -> None:
+        self.writable = True
+        self._wake_senders()
+
+    def _wake_senders(self) -> None:
+        for stream in self.streams.values():
+            stream.wake_sender()
+
+    def flush_soon(self, size: int) -> None:
+        """Write pending frames together in the next event loop iteration, or at once if they reach ``FLUSH_BYTES``."""
+        self._unflushed += size
+        if self._unflushed >= FLUSH_BYTES:
+            self.flush()
+        elif self._flushing is None:
+            self._flushing = asyncio.get_running_loop().call_soon(self.flush)
+
+    def flush(self) -> None:
+        if self._flushing is not None:
+            self._flushing.cancel()
+            self._flushing = None
+        self._unflushed = 0
+        data = self.frames.data_to_send()
+        if data and not self.transport.is_closing():
+            self.transport.write(data)
+
+    def close_if_drained(self) -> None:
+        if self.draining and not self.streams:
+            self.flush()
+            self.transport.close()
+
+    # The streams
+
+    def open_stream(self, number: int) -> Http2Stream:
+        stream = self.streams[number] = Http2Stream(self, number)
+        return stream
+
+    def remove_stream(self, stream: Http2Stream) -> None:
+        """Remove a stream that has ended for both sides."""
+        if self.streams.pop(stream.number, None) is not None:
+            self.close_if_drained()
+
+    def increase_window(self, size: int, stream: int | None = None) -> None:
+        """Increase the flow control window of a stream or of the connection by ``size`` bytes."""
+        self.frames.increment_flow_control_window(size, stream)
+        self.flush_soon(0)
+
+    def acknowledge_read(self, size: int) -> None:
+        self._unread -= size
+        if (
+            self._unacknowledged >= CONNECTION_WINDOW // 2
+            and self._unread < MAX_UNREAD
+            and not self.transport.is_closing()
+        ):
+            owed, self._unacknowledged = self._unacknowledged, 0
+            self.increase_window(owed)
+
+    # Handling of incoming frames
+
+    def data_received(self, data: bytes) -> None:
+        try:
+            events = self.frames.receive_data(data)
+            for event in events:
+                self.handle_event(event)
+        except ProtocolError:  # h2 has prepared a GOAWAY with the reason
+            self.flush()
+            self.transport.close()
+            return
+        self._unfinished = 0 if events else self._unfinished + len(data)
+        if self._unfinished > MAX_UNFINISHED:  # h2 checks the size of a frame only after buffering all of it.
+            self.transport.abort()
+            return
+        self.flush()
+        if self.transport.get_write_buffer_size() > MAX_UNSENT:
+            self.transport.abort()
+
+    def handle_event(self, event: Event) -> None:
+        match event:
+            case DataReceived():
+                self._receive_data(event)
+            case WindowUpdated():
+                if event.stream_id:
+                    stream = self.streams.get(event.stream_id)
+                    if stream is not None:
+                        stream.wake_sender()
+                else:
+                    self._wake_senders()
+            case TrailersReceived():
+                if (stream := self.streams.get(event.stream_id)) is not None:
+                    stream.body.trailers = decode_headers(event.headers)
+            case StreamEnded():
+                if (stream := self.streams.get(event.stream_id)) is not None:
+                    stream.body.end()
+                    if stream.sent:
+                        self.remove_stream(stream)
+            case StreamReset():
+                if (stream := self.streams.get(event.stream_id)) is not None:
+                    stream.fail(int(event.error_code))
+                    self.remove_stream(stream)
+            case ConnectionTerminated():
+                self.draining = True
+                for number, stream in list(self.streams.items()):
+                    if self.client and number > (event.last_stream_id or 0):
+                        stream.fail(ErrorCodes.REFUSED_STREAM)
+                        self.remove_stream(stream)
+                self.close_if_drained()
+
+    def _receive_data(self, event: DataReceived) -> None:
+        size, data = event.flow_controlled_length, event.data
+        self._unacknowledged += size
+        stream = self.streams.get(event.stream_id)
+        if stream is None:
+            self.acknowledge_read(0)
+            return
+        self._unread += size
+        if data:
+            stream.body.feed(data)
+        if size > len(data):
+            stream.acknowledge_read(size - len(data))  # the padding
+
+
+def decode_headers(headers: Iterable[tuple[bytes, bytes]]) -> CIMultiDict[str]:
+    """The headers of a message, without the pseudo-headers."""
+    pairs = ((name.decode(), value.decode("utf-8", "surrogateescape")) for name, value in headers)
+    return CIMultiDict((name, value) for name, value in pairs if not name.startswith(":"))
+
+
+def encode_headers(headers: Mapping[str, str]) -> list[tuple[bytes, bytes]]:
+    """The headers for HTTP/2, without ``Host`` and others that HTTP/2 does not allow."""
+    lower = ((name.lower(), value) for name, value in headers.items())
+    return [
+        (name.encode(), value.encode("utf-8", "surrogateescape"))
+        for name, value in lower
+        if name not in _FORBIDDEN_HEADERS
+    ]

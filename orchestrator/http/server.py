@@ -1,0 +1,94 @@
+"""A server for HTTP/1.1 by aiohttp and for HTTP/2, on the same port."""
+
+from __future__ import annotations
+
+import asyncio
+import ssl
+from collections.abc import Collection
+from typing import TYPE_CHECKING, Any, cast
+
+from aiohttp import web
+
+from orchestrator.http.http import RequestHandler, ignore_disconnects
+
+if TYPE_CHECKING:
+    from orchestrator.http.http2.server import ServerConnection
+
+HTTP2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+"""The first bytes of a connection that speaks HTTP/2 without TLS (RFC 9113, section 3.4)."""
+ALPN_PROTOCOLS = ["h2", "http/1.1"]
+"""The ALPN protocol names, for ``SSLContext.set_alpn_protocols``."""
+
+
+class DualProtocolServer(web.Server):
+    """Calls ``handle`` with each request, whatever protocol it came by."""
+
+    def __init__(self, handle: RequestHandler) -> None:
+        super().__init__(ignore_disconnects(handle), access_log=None, handler_cancellation=True)
+        self._handle = handle
+        self._undetected: set[ProtocolDetector] = set()
+        """Connections that have sent nothing yet."""
+        self._http2_connections: set[ServerConnection] = set()
+
+    def __call__(self) -> Any:
+        return ProtocolDetector(self, self._undetected)
+
+    def create_protocol(self, *, http2: bool) -> asyncio.Protocol:
+        if not http2:
+            return super().__call__()
+        from orchestrator.http.http2.server import ServerConnection  # most clients speak HTTP/1.1
+
+        return ServerConnection(self._handle, self._http2_connections)
+
+    def drain_stale_tls_connections(self, contexts: Collection[ssl.SSLContext]) -> None:
+        """Ask HTTP/2 clients to reconnect if the TLS context of their connection is no longer in ``contexts``."""
+        for connection in self._http2_connections:
+            ssl_object = connection.transport.get_extra_info("ssl_object")
+            if ssl_object is not None and ssl_object.context not in contexts:
+                connection.start_draining()
+
+    def pre_shutdown(self) -> None:
+        super().pre_shutdown()
+        for detector in self._undetected:
+            detector.transport.close()
+        for connection in self._http2_connections:
+            connection.start_draining()
+
+    async def shutdown(self, timeout: float | None = None) -> None:
+        await asyncio.gather(
+            super().shutdown(timeout),
+            *(connection.drain_and_close(timeout or 0) for connection in self._http2_connections),
+        )
+
+
+class ProtocolDetector(asyncio.Protocol):
+    """Detects whether a new connection speaks HTTP/1.1 or HTTP/2, and hands it to the matching asyncio protocol."""
+
+    def __init__(self, server: DualProtocolServer, undetected: set[ProtocolDetector]) -> None:
+        self._server = server
+        self._undetected = undetected
+        self._first_bytes = b""
+        self.transport: asyncio.Transport
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self.transport = cast(asyncio.Transport, transport)
+        ssl_object = self.transport.get_extra_info("ssl_object")
+        if ssl_object is None:
+            self._undetected.add(self)
+        else:
+            self._switch_protocol(http2=ssl_object.selected_alpn_protocol() == "h2")
+
+    def data_received(self, data: bytes) -> None:
+        self._first_bytes += data
+        if len(self._first_bytes) >= len(HTTP2_PREFACE) or not HTTP2_PREFACE.startswith(self._first_bytes):
+            self._undetected.discard(self)
+            self._switch_protocol(http2=self._first_bytes.startswith(HTTP2_PREFACE)).data_received(self._first_bytes)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self._undetected.discard(self)
+
+    def _switch_protocol(self, *, http2: bool) -> asyncio.Protocol:
+        protocol = self._server.create_protocol(http2=http2)
+        self.transport.set_protocol(protocol)
+        protocol.connection_made(self.transport)
+        return protocol

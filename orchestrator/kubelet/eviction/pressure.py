@@ -1,0 +1,151 @@
+"""What a machine runs out of, and which pod is evicted then, by the rules of ``pkg/kubelet/eviction``. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from typing import NamedTuple
+
+from orchestrator.client.nodes.usage import FilesystemStats
+from orchestrator.kubelet.pods.observed import TerminationVerdict
+from orchestrator.kubelet.pods.qos import qos_class
+from orchestrator.kubelet.pods.resize import pod_requests, spec_resources
+from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.settings import (
+    CRITICAL_PRIORITY,
+    DISK_AVAILABLE,
+    MEMORY_AVAILABLE,
+    PIDS_AVAILABLE,
+    SoftEviction,
+    Threshold,
+)
+
+MEMORY, DISK, INODES, PIDS = "memory", "ephemeral-storage", "inodes", "pids"
+MEMORY_PRESSURE, DISK_PRESSURE = "MemoryPressure", "DiskPressure"
+SIGNALS = {
+    MEMORY_AVAILABLE: (MEMORY_PRESSURE, MEMORY),
+    DISK_AVAILABLE: (DISK_PRESSURE, DISK),
+    "nodefs.inodesFree": (DISK_PRESSURE, INODES),
+    "imagefs.available": (DISK_PRESSURE, DISK),
+    "imagefs.inodesFree": (DISK_PRESSURE, INODES),
+    PIDS_AVAILABLE: ("PIDPressure", PIDS),
+}
+"""The condition of the Node and the resource of each eviction signal, the most urgent first."""
+EVICTED = "Evicted"
+GRACE_SECONDS = 1.0
+"""The grace period of an evicted pod. It is short because the machine needs the resource at once."""
+MEMORY_TAINT = "node.kubernetes.io/memory-pressure"
+
+
+class SignalReading(NamedTuple):
+    available: int
+    capacity: int
+
+
+class Shortage(NamedTuple):
+    """A resource that is below its eviction threshold. ``condition`` is the Node condition that this causes."""
+
+    condition: str
+    resource: str
+    threshold: int
+    available: int
+    signal: str
+    pod_grace_seconds: float | None = GRACE_SECONDS
+    """The most time that an evicted pod gets to end; None: its own grace period."""
+
+
+class EvictionCandidate(NamedTuple):
+    """A pod that may be evicted, and what it uses of the resource."""
+
+    record: PodState
+    used: int
+
+
+def disk_readings(name: str, disk: FilesystemStats | None) -> dict[str, SignalReading]:
+    """The eviction signals of ``nodefs`` or ``imagefs``.
+
+    A file system without a fixed inode count has no inode signal.
+    """
+    if disk is None:
+        return {}
+    inodes = {f"{name}.inodesFree": SignalReading(disk.free_inodes, disk.inodes)} if disk.inodes else {}
+    return {f"{name}.available": SignalReading(disk.available_bytes, disk.capacity_bytes), **inodes}
+
+
+def find_shortages(readings: Mapping[str, SignalReading], thresholds: Mapping[str, Threshold]) -> Iterator[Shortage]:
+    """The resources that are below their eviction threshold, the most urgent first."""
+    for signal, (condition, resource) in SIGNALS.items():
+        if signal in readings and signal in thresholds:
+            available, capacity = readings[signal]
+            if available < (threshold := thresholds[signal].amount_for(capacity)):
+                yield Shortage(condition, resource, threshold, available, signal)
+
+
+class SoftThresholdTracker:
+    """Remembers since when each soft threshold has been crossed without a break."""
+
+    def __init__(self, settings: SoftEviction) -> None:
+        self._settings = settings
+        self._since: dict[str, float] = {}
+
+    def update_overdue(self, current: Collection[Shortage], now: float) -> list[Shortage]:
+        """Those of the current shortages that have outlasted their grace period."""
+        self._since = {shortage.signal: self._since.get(shortage.signal, now) for shortage in current}
+        max_grace = self._settings.max_pod_grace_seconds
+        return [
+            shortage._replace(pod_grace_seconds=None if max_grace < 0 else max(max_grace, GRACE_SECONDS))
+            for shortage in current
+            if now - self._since[shortage.signal] >= self._settings.grace_seconds[shortage.signal]
+        ]
+
+
+def is_critical(record: PodState) -> bool:
+    return record.static or (record.pod().spec.priority or 0) >= CRITICAL_PRIORITY
+
+
+def choose_eviction_candidate(candidates: Iterable[EvictionCandidate], resource: str) -> EvictionCandidate | None:
+    """The pod to evict: pods above their request go first, then the lowest priority, then the largest excess.
+
+    Inodes and process ids cannot be requested.
+    """
+
+    def eviction_rank(candidate: EvictionCandidate) -> tuple[bool, int, int]:
+        spec = candidate.record.pod().spec
+        if resource in (INODES, PIDS):
+            return True, -(spec.priority or 0), candidate.used
+        excess = candidate.used - pod_requests(spec, spec_resources(spec), (resource,))[resource]
+        return excess > 0, -(spec.priority or 0), excess
+
+    return max(candidates, key=eviction_rank, default=None)
+
+
+def eviction_verdict(shortage: Shortage, chosen: EvictionCandidate) -> TerminationVerdict:
+    is_count = shortage.resource in (INODES, PIDS)
+    threshold, available, used = (
+        str(amount) if is_count else f"{amount // 1024}Ki"
+        for amount in (shortage.threshold, shortage.available, chosen.used)
+    )
+    text = (
+        f"The node was low on resource: {shortage.resource}. Threshold quantity: {threshold}, available: {available}. "
+    )
+    text += "" if is_count else f"The pod was using {used}. "
+    return TerminationVerdict(EVICTED, text, shortage.pod_grace_seconds, disruption=True)
+
+
+def pressure_rejection(record: PodState, conditions: Collection[str]) -> TerminationVerdict | None:
+    """Why these pressure conditions reject a new pod; None if they do not. Low memory rejects only BestEffort pods."""
+    if is_critical(record):
+        return None
+    if set(conditions) == {MEMORY_PRESSURE} and (
+        qos_class(record.pod()) != "BestEffort" or _tolerates_memory_pressure(record)
+    ):
+        return None
+    return TerminationVerdict(EVICTED, f"Pod was rejected: The node had condition: [{' '.join(sorted(conditions))}]. ")
+
+
+def _tolerates_memory_pressure(record: PodState) -> bool:
+    return any(
+        (toleration.get("key") or MEMORY_TAINT) == MEMORY_TAINT
+        and (toleration.get("effect") or "NoSchedule") == "NoSchedule"
+        and not toleration.get("value")
+        for toleration in record.object()["spec"].get("tolerations") or ()
+    )

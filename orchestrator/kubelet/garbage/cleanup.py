@@ -1,0 +1,44 @@
+"""Removes the containers, logs and local volumes of pods that have ended and stay in the API."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from actors.log import Log
+from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.runtime import Runtime
+from orchestrator.kubelet.status.phase import is_terminal
+from orchestrator.kubelet.volumes.volume_manager import VolumeManager
+
+log = Log(name="orchestrator.kubelet")
+
+
+async def clean_up_ended_pods(records: Iterable[PodState], runtime: Runtime, volume_manager: VolumeManager) -> bool:
+    """Remove the containers, logs and local volumes of ended pods. Returns whether anything was removed.
+
+    Only pods whose final status is stored are cleaned up. Static pods never are: without their containers, the next
+    kubelet would run them again.
+    """
+    removed = False
+    for record in records:
+        observed = record.observed
+        if (
+            record.static
+            or record.syncing
+            or record.finished
+            or observed.has_running_container()
+            or not is_terminal(record.pod())
+        ):
+            continue
+        if not observed.containers and observed.sandbox is None:
+            continue
+        try:
+            await runtime.remove_pod(record.uid)
+            await volume_manager.remove_volumes(record.uid)
+        except RuntimeFailure as failure:
+            log.warning("what an ended pod left was not removed", pod=record.title, reason=failure.message)
+        else:
+            observed.update_from_runtime(None)
+            removed = True
+    return removed

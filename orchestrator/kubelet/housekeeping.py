@@ -1,0 +1,120 @@
+"""What a node with real containers does every few seconds: it evicts pods, updates volumes and collects garbage."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+
+from actors import Context
+from actors.log import Log
+from orchestrator.kubelet.eviction.disk_limits import check_storage_limits
+from orchestrator.kubelet.eviction.evictor import Evictor
+from orchestrator.kubelet.eviction.pressure import EVICTED, GRACE_SECONDS
+from orchestrator.kubelet.garbage.cleanup import clean_up_ended_pods
+from orchestrator.kubelet.garbage.collector import ImageCollector
+from orchestrator.kubelet.node.reporter import NodeReporter
+from orchestrator.kubelet.pods.observed import TerminationVerdict
+from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.runtime import Runtime
+from orchestrator.kubelet.status.phase import is_terminal
+from orchestrator.kubelet.volumes.volume_manager import VolumeManager
+
+IMAGES_SECONDS = 60.0
+"""Interval for looking for images to delete."""
+
+log = Log(name="orchestrator.kubelet")
+
+
+class Housekeeping:
+    """The periodic work of a kubelet, which runs in tasks of its actor. ``evict`` ends a pod."""
+
+    def __init__(
+        self,
+        context: Context,
+        runtime: Runtime,
+        volume_manager: VolumeManager,
+        *,
+        node: NodeReporter,
+        records: Mapping[str, PodState],
+        images: ImageCollector | None,
+        evict: Callable[[PodState, TerminationVerdict], None],
+    ) -> None:
+        self._context = context
+        self._runtime = runtime
+        self._volume_manager = volume_manager
+        self._node = node
+        self._records = records
+        self._images = images
+        self._evict = evict
+        self._evictor = Evictor(runtime, volume_manager, context.clock, node.config.settings, images)
+        self._busy = False
+        self._collected_at: float | None = context.clock.monotonic()
+        # The time of the last image garbage collection; None while one is running.
+
+    def start_round(self) -> None:
+        """Begin a round of the periodic work, unless the last one is still under way."""
+        if not self._busy:
+            self._busy = True
+            self._context.task(self._run_round(), "upkeep")
+        if self._images is not None:
+            self._images.record_image_use(self._records.values())
+            last = self._collected_at
+            if last is not None and self._context.clock.monotonic() - last >= IMAGES_SECONDS:
+                self._collected_at = None
+                self._context.task(self._collect_images(self._images), "image collection")
+
+    async def _run_round(self) -> None:
+        try:
+            records = list(self._records.values())
+            stopped = (
+                candidate
+                for candidate in records
+                if candidate.observed.containers and not candidate.observed.has_running_container()
+            )
+            evicted = [candidate for candidate in stopped if candidate.pod().status.get("reason") == EVICTED]
+            await clean_up_ended_pods(evicted, self._runtime, self._volume_manager)
+            await self._relieve_pressure(records)
+            for record in records:
+                observed = record.observed
+                if observed.volumes_ready and observed.terminating_since is None and not record.finished:
+                    await self._refresh_volumes(record)
+        finally:
+            self._busy = False
+
+    async def _refresh_volumes(self, record: PodState) -> None:
+        """Update the files of volumes from their ConfigMaps and Secrets, renew tokens, and enforce limits of disk."""
+        pod = record.pod()
+        if is_terminal(pod):
+            return
+        try:
+            await self._volume_manager.prepare_volumes(pod, record.object())
+            eviction_reason = await self._volume_manager.check_volume_limits(pod, record.object())
+            eviction_reason = eviction_reason or await check_storage_limits(
+                pod, record.observed, self._runtime, self._volume_manager
+            )
+        except RuntimeFailure as failure:
+            log.warning("volumes were not refreshed", pod=record.title, reason=failure.message)
+            return
+        if eviction_reason and not record.static:  # A static pod is not evicted, because nothing would replace it.
+            self._evict(record, TerminationVerdict(EVICTED, eviction_reason, GRACE_SECONDS))
+
+    async def _relieve_pressure(self, records: list[PodState]) -> None:
+        try:
+            eviction = await self._evictor.choose_eviction(records)
+        except (RuntimeFailure, OSError) as failure:
+            log.warning("the machine was not measured", node=self._node.config.name, reason=str(failure))
+            return
+        if eviction is not None:
+            self._evict(*eviction)
+        if self._evictor.pressure != self._node.pressure:
+            self._node.pressure = self._evictor.pressure
+            if self._node.uid:
+                await self._node.report_status()
+
+    async def _collect_images(self, images: ImageCollector) -> None:
+        try:
+            await images.collect()
+        except (RuntimeFailure, OSError) as failure:
+            log.warning("images were not collected", node=self._node.config.name, reason=str(failure))
+        finally:
+            self._collected_at = self._context.clock.monotonic()

@@ -1,0 +1,43 @@
+"""The kubelet of a simulated node that stops managing the pods and the Node status that KWOK Stages control."""
+
+from __future__ import annotations
+
+from typing import Any, Protocol
+
+from orchestrator.kubelet.kubelet import Kubelet
+from orchestrator.kubelet.pods.pod import decode_uid
+from orchestrator.kubelet.pods.state import PodState
+
+
+class StageOwnership(Protocol):
+    """The pods and nodes that KWOK Stages control."""
+
+    @property
+    def pods(self) -> object | None:
+        """None if no KWOK Stage controls pods."""
+
+    @property
+    def nodes(self) -> set[str]: ...
+
+    def try_claim_pod(self, uid: str, parts: tuple[bytes, bytes, bytes]) -> bool: ...
+
+
+class KwokAwareKubelet(Kubelet):
+    def __init__(self, stages: StageOwnership, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
+        self._stages = stages
+
+    def _store_pod(self, metadata: bytes, status: bytes, rest: bytes, revision: int) -> PodState | None:
+        if self._stages.pods is None:
+            return super()._store_pod(metadata, status, rest, revision)
+        uid = decode_uid(metadata)
+        if not self._stages.try_claim_pod(uid, (metadata, status, rest)):
+            return super()._store_pod(metadata, status, rest, revision)
+        record = self._records.get(uid)
+        if record is not None:
+            record.observed.gone = True  # This stops the pod's containers and the writes of its status.
+        return record
+
+    async def _report_node_status(self) -> None:
+        if self._config.name not in self._stages.nodes or not self._node.uid:
+            await super()._report_node_status()

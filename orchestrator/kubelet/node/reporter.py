@@ -1,0 +1,178 @@
+"""Writes the node's own objects to the API server: registration, lease, status. All steps are idempotent."""
+
+from __future__ import annotations
+
+from sys import intern
+from typing import Any
+
+import msgspec
+
+from actors import Clock
+from actors.log import Log
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.client import requests
+from orchestrator.client.client import Client
+from orchestrator.client.errors import TransportError
+from orchestrator.client.kinds import LEASES, NODES
+from orchestrator.client.protocol import ResponseDetail
+from orchestrator.kubelet.devices.plugins import DevicePlugins
+from orchestrator.kubelet.node.objects import (
+    HEARTBEAT_SECONDS,
+    LEASE_NAMESPACE,
+    SHUTTING_DOWN,
+    NodeConfig,
+    build_lease,
+    build_node,
+    lease_renewal_patch,
+    node_status,
+)
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.runtime import Runtime
+
+log = Log(name="orchestrator.kubelet")
+
+SILENCE_SECONDS = 2 * HEARTBEAT_SECONDS
+"""After this long without a successful heartbeat the control plane may consider the node lost, so the next heartbeat
+also writes the status."""
+
+
+class NodeReporter:
+    """Maintains the Node and its Lease, as a part of the kubelet's actor. Failures are retried with the next
+    heartbeat."""
+
+    __slots__ = (
+        *(
+            "_client",
+            "_clock",
+            "_has_lease",
+            "_reported_runtime_error",
+            "_renewed_at",
+            "_runtime",
+            "_reported_device_version",
+            "_had_outage",
+        ),
+        *("_reported_pressure", "config", "devices", "pressure", "shutting_down", "silent", "uid"),
+    )
+
+    def __init__(self, client: Client, config: NodeConfig, runtime: Runtime, clock: Clock) -> None:
+        self._client = client
+        self.config = config
+        self._runtime = runtime
+        self._clock = clock
+        self._has_lease = False
+        self._reported_runtime_error = ""
+        # The runtime's problem as last written to the node's status.
+        self._renewed_at = clock.monotonic()
+        self._had_outage = False
+        # Whether a heartbeat got no reply since the last one that succeeded.
+        self.silent = False
+        """Whether the last heartbeat got no reply from the API server."""
+        self.devices: DevicePlugins | None = None
+        self.pressure: frozenset[str] = frozenset()
+        """The pressure conditions, such as MemoryPressure, that are currently true."""
+        self._reported_pressure = self.pressure
+        # The pressure conditions that were last written to the node's status.
+        self.shutting_down = False
+        self._reported_device_version = 0
+        # The version of the devices in the node's status.
+        self.uid = ""
+        """The uid of the Node object; empty until the node is registered."""
+
+    async def register(self) -> None:
+        """Create the Node, or update the labels and status of an existing one. Raises the client's errors."""
+        machine = await self._runtime.machine()
+        node = build_node(self.config, machine, self._clock.time())
+        created = None if self.config.adopted else await self._create_node(node)
+        stored = created or await self._take_over_node(node["metadata"]["labels"])
+        if created is None or not (stored.get("status") or {}).get("conditions"):
+            await self._write_status(stored.get("status"))
+        self.uid = intern(stored["metadata"]["uid"])
+
+    async def _create_node(self, node: dict[str, Any]) -> dict[str, Any] | None:
+        """Create the Node and return it; None if it already exists."""
+        try:
+            return await self._client.create(NODES, node)
+        except StatusError as error:
+            if error.code != 409:
+                raise
+            return None
+
+    async def _take_over_node(self, wanted: dict[str, str]) -> dict[str, Any]:
+        """Add the ``wanted`` labels to the existing Node and return it. An adopted Node keeps its existing labels."""
+        existing = await self._client.get(NODES, self.config.name)
+        present = existing["metadata"].get("labels") or {}
+        protected = present if self.config.adopted else {}
+        missing = {key: value for key, value in wanted.items() if present.get(key) != value and key not in protected}
+        if not missing:
+            return existing
+        return await self._client.patch(NODES, self.config.name, document={"metadata": {"labels": missing}})
+
+    async def _write_status(self, before: dict[str, Any] | None) -> None:
+        machine = await self._runtime.machine()
+        self._reported_runtime_error = self._runtime.problem
+        config = self.config
+        if self.devices is not None:
+            self._reported_device_version, (capacity, usable) = (
+                self.devices.version,
+                self.devices.capacity_and_allocatable(),
+            )
+            config = msgspec.structs.replace(config, capacity=config.capacity | capacity, usable=usable)
+        not_ready_reason = (
+            SHUTTING_DOWN
+            if self.shutting_down
+            else self._reported_runtime_error and f"container runtime is down: {self._reported_runtime_error}"
+        )
+        status = node_status(config, machine, before, self._clock.time(), not_ready_reason, self.pressure)
+        self._reported_pressure = self.pressure
+        await self._client.patch(NODES, self.config.name, document={"status": status}, subresource="status")
+
+    async def heartbeat(self) -> bool:
+        """Renew or create the lease. Write the status too after ``SILENCE_SECONDS`` without a lease, or if the runtime
+        broke down or recovered.
+
+        Returns True if the API server answers again after an outage."""
+        try:
+            if self._has_lease:
+                await self._renew_lease()
+            else:
+                await self._create_lease()
+        except (StatusError, TransportError) as failure:
+            self._has_lease = False
+            self.silent = isinstance(failure, TransportError)
+            self._had_outage |= self.silent
+            log.warning("heartbeat failed", node=self.config.name, reason=str(failure))
+            return False
+        regained, self._had_outage, self.silent = self._had_outage, False, False
+        now = self._clock.monotonic()
+        silence, self._renewed_at = now - self._renewed_at, now
+        changed = self.pressure != self._reported_pressure
+        changed = changed or (self.devices is not None and self.devices.version != self._reported_device_version)
+        if silence > SILENCE_SECONDS or self._runtime.problem != self._reported_runtime_error or changed:
+            await self.report_status()
+        return regained
+
+    async def _renew_lease(self) -> None:
+        change = lease_renewal_patch(self._clock.time())
+        request = requests.patch(LEASES, self.config.name, LEASE_NAMESPACE, change, want=ResponseDetail.REVISION)
+        await self._client.request(request)
+
+    async def _create_lease(self) -> None:
+        lease = build_lease(self.config.name, self.uid, self._clock.time())
+        try:
+            await self._client.create(LEASES, lease)
+        except StatusError as error:
+            if error.code != 409:
+                raise
+            await self._renew_lease()
+        self._has_lease = True
+
+    async def report_status(self) -> None:
+        """Write the node's status."""
+        try:
+            node = await self._client.get(NODES, self.config.name)
+            await self._write_status(node.get("status"))
+        except (StatusError, TransportError, RuntimeFailure) as failure:
+            log.warning("node status was not written", node=self.config.name, reason=str(failure))
+            if isinstance(failure, StatusError) and failure.code == 404:
+                self.uid = ""
+                self._has_lease = False

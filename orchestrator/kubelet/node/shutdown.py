@@ -1,0 +1,70 @@
+"""Ends the pods of a node whose machine shuts down, in stages by their priority (KEP-2000, KEP-2712). Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from orchestrator.kubelet.pods.observed import TerminationVerdict
+from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.settings import CRITICAL_PRIORITY, ShutdownStage
+from orchestrator.kubelet.status.phase import has_ended, is_terminal
+
+DEFAULT_STAGES: tuple[ShutdownStage, ...] = ((0, 20.0), (CRITICAL_PRIORITY, 10.0))
+"""The default shutdown stages, for a node that is told to shut down and has none configured."""
+REPORT_SECONDS = 5.0
+"""After the last stage, the time to kill what still runs and to write the last statuses."""
+TERMINATED_MESSAGE = "Pod was terminated in response to imminent node shutdown."
+SHUTDOWN_REJECTION = TerminationVerdict(
+    "NodeShutdown", "Pod was rejected: Pod was rejected as the node is shutting down."
+)
+
+
+class NodeShutdown:
+    """The progress of a node's graceful shutdown. A stage lasts until its pods have ended or its time is over."""
+
+    def __init__(self, stages: tuple[ShutdownStage, ...]) -> None:
+        self._stages = stages or DEFAULT_STAGES
+        self._stage = -1
+        self._deadline = 0.0
+
+    def advance(self, records: Collection[PodState], now: float) -> list[tuple[PodState, TerminationVerdict]]:
+        """The pods that must end now."""
+        while self._stage < len(self._stages):
+            pods = [record for record in records if self._stage_of(record) == self._stage and _is_active(record)]
+            if pods and (now < self._deadline or any(record.observed.verdict is None for record in pods)):
+                return [
+                    (record, self._termination_verdict(record, now))
+                    for record in pods
+                    if record.observed.verdict is None
+                ]
+            self._stage += 1
+            self._deadline = now + (self._stages[self._stage][1] if self._stage < len(self._stages) else REPORT_SECONDS)
+        return []
+
+    def pending_pods(self, records: Collection[PodState], now: float, *, unreported: Collection[str]) -> list[str]:
+        """The pods that still run or whose last status is not stored yet; none once all time is over."""
+        if self.is_over(now):
+            return []
+        remaining = (record for record in records if not record.finished and not record.observed.gone)
+        return [record.title for record in remaining if not is_terminal(record.pod()) or record.uid in unreported]
+
+    def is_over(self, now: float) -> bool:
+        return self._stage == len(self._stages) and now >= self._deadline
+
+    def _termination_verdict(self, record: PodState, now: float) -> TerminationVerdict:
+        since = record.observed.terminating_since or now  # A deleted pod has begun to end already.
+        return TerminationVerdict("Terminated", TERMINATED_MESSAGE, max(self._deadline - since, 0.0), disruption=True)
+
+    def _stage_of(self, record: PodState) -> int:
+        priority = record.pod().spec.priority or 0
+        return max((number for number, (lowest, _) in enumerate(self._stages) if lowest <= priority), default=0)
+
+
+def _is_active(record: PodState) -> bool:
+    """Whether containers of the pod run, or may still start."""
+    observed, pod = record.observed, record.pod()
+    if record.finished or is_terminal(pod):
+        return False
+    return observed.has_running_container() or (
+        not has_ended(pod, observed) and (record.syncing or observed.verdict is None)
+    )

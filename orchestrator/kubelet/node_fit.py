@@ -1,0 +1,134 @@
+"""Checks that new pods fit the node: a pod can name its node, or be bound by hand, past the scheduler.
+
+Kubernetes evicts other pods for a critical one that does not fit. Here a critical pod starts beside them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from actors import Clock
+from actors.log import Log
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apimachinery.node_terms import matches_terms, required_terms
+from orchestrator.client.client import Client
+from orchestrator.client.errors import TransportError
+from orchestrator.client.kinds import NODES
+from orchestrator.kubelet.pods.observed import TerminationVerdict
+from orchestrator.kubelet.pods.pod import Pod, PodSpec
+from orchestrator.kubelet.pods.resize import ResourcesByContainer, pod_requests, spec_resources, to_base_units
+from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.settings import CRITICAL_PRIORITY
+from orchestrator.kubelet.status.phase import is_terminal
+
+NODE_CACHE_SECONDS = 10.0
+"""The maximum age of the cached Node that is used to admit pods. A pod is rejected only after a fresh read."""
+
+log = Log(name="orchestrator.kubelet")
+
+
+def is_new(pod: Pod) -> bool:
+    """Whether no kubelet has accepted the pod yet."""
+    return not (pod.status.get("startTime") or pod.deleting or is_terminal(pod))
+
+
+def needs_fit_check(pod: Pod, *, bound_here: bool) -> bool:
+    """Whether the kubelet must check that a new pod fits. ``bound_here``: also check pods that a scheduler bound."""
+    if pod.status.get("startTime") or pod.deleting or is_terminal(pod):
+        return False
+    return (bound_here or not pod.status.get("conditions")) and (pod.spec.priority or 0) < CRITICAL_PRIORITY
+
+
+class NodeFitChecker:
+    """Rejects new pods that do not fit the node. There is one per kubelet."""
+
+    __slots__ = ("_client", "_clock", "_name", "_node", "_read_at")
+
+    def __init__(self, client: Client, name: str, clock: Clock) -> None:
+        self._client = client
+        self._clock = clock
+        self._name = name
+        self._node: Object | None = None
+        self._read_at = 0.0
+
+    async def find_rejections(
+        self, new: list[PodState], records: Mapping[str, PodState]
+    ) -> list[tuple[PodState, TerminationVerdict]]:
+        """The rejections of the ``new`` pods that do not fit on the node. They are admitted in list order."""
+        new_uids = {record.uid for record in new}
+        admitted = [other for other in records.values() if other.uid not in new_uids and holds_resources(other)]
+        rejections = []
+        for record in new:
+            verdict = await self._check_pod(record, admitted)
+            if verdict is None:
+                admitted.append(record)
+            else:
+                rejections.append((record, verdict))
+        return rejections
+
+    async def _check_pod(self, record: PodState, admitted: list[PodState]) -> TerminationVerdict | None:
+        node, is_fresh = await self._read_node()
+        verdict = None if node is None else check_fit(record.pod().spec, node, _node_occupancy(admitted))
+        if verdict is not None and not is_fresh:
+            self._node = None
+            node, _ = await self._read_node()
+            verdict = None if node is None else check_fit(record.pod().spec, node, _node_occupancy(admitted))
+        return verdict
+
+    async def _read_node(self) -> tuple[Object | None, bool]:
+        """The Node, and whether it was just read. None if the API server does not answer."""
+        now = self._clock.monotonic()
+        if self._node is not None and now - self._read_at < NODE_CACHE_SECONDS:
+            return self._node, False
+        try:
+            self._node, self._read_at = await self._client.get(NODES, self._name), now
+        except (StatusError, TransportError) as failure:
+            log.warning("new pods are not checked", node=self._name, reason=str(failure))
+            self._node = None
+        return self._node, True
+
+
+NodeOccupancy = tuple[int, list[tuple[PodSpec, ResourcesByContainer]]]
+"""The number of other pods, and what their containers were granted."""
+
+
+def holds_resources(record: PodState) -> bool:
+    return not (record.finished or record.observed.gone or record.observed.verdict or is_terminal(record.pod()))
+
+
+def granted_sizes(record: PodState) -> ResourcesByContainer:
+    resize = record.observed.resize
+    return spec_resources(record.pod().spec) if resize is None else resize.allocated
+
+
+def _node_occupancy(records: Iterable[PodState]) -> NodeOccupancy:
+    allocations = [(record.pod().spec, granted_sizes(record)) for record in records]
+    return len(allocations), allocations
+
+
+def check_fit(spec: PodSpec, node: Object, used: NodeOccupancy) -> TerminationVerdict | None:
+    """Why a pod does not fit a node beside others; None if it does. Unknown extended resources are not checked."""
+    allocatable = (node.get("status") or {}).get("allocatable") or {}
+    count, others = used
+    if "pods" in allocatable and count + 1 > to_base_units("pods", allocatable["pods"]):
+        return _out_of_resource_verdict("pods", 1, count, to_base_units("pods", allocatable["pods"]))
+    wanted = {item: amount for item, amount in pod_requests(spec, spec_resources(spec), allocatable).items() if amount}
+    for item, amount in wanted.items():
+        taken = sum(pod_requests(*allocation, (item,))[item] for allocation in others)
+        capacity = to_base_units(item, allocatable[item])
+        if taken + amount > capacity:
+            return _out_of_resource_verdict(item, amount, taken, capacity)
+    labels = node["metadata"].get("labels") or {}
+    selected = (spec.node_selector or {}).items() <= labels.items()
+    terms = required_terms({"affinity": spec.affinity})
+    if not (selected and matches_terms(terms, node["metadata"]["name"], labels)):
+        return TerminationVerdict("NodeAffinity", "Pod was rejected: Predicate NodeAffinity failed")
+    return None
+
+
+def _out_of_resource_verdict(resource: str, amount: int, taken: int, capacity: int) -> TerminationVerdict:
+    numbers = f"requested: {amount}, used: {taken}, capacity: {capacity}"
+    return TerminationVerdict(
+        f"OutOf{resource}", f"Pod was rejected: Node didn't have enough resource: {resource}, {numbers}"
+    )

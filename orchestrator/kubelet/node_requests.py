@@ -1,0 +1,87 @@
+"""Handles the API server's requests to a node: usage, sessions and images. No request changes a pod."""
+
+from __future__ import annotations
+
+from collections.abc import Coroutine, Mapping
+from typing import TYPE_CHECKING, Any, NamedTuple, assert_never
+
+import msgspec
+
+from actors import Context
+from orchestrator.client.node_requests import NodeRequest
+from orchestrator.client.nodes.images import ListImages, LoadImages, RemoveImage
+from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, OpenPort
+from orchestrator.client.nodes.usage import NodeStats, NodeUsage, PodStats, PodUsage
+from orchestrator.kubelet.images.manager import list_images, load_images, remove_image
+from orchestrator.kubelet.node.objects import NodeConfig
+from orchestrator.kubelet.node.usage import node_usage, pod_usages
+from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.pods.terminations import TerminationCounter
+from orchestrator.kubelet.runtime.runtime import Runtime
+from orchestrator.kubelet.streaming.session_opener import open_session
+from orchestrator.kubelet.volumes.volume_manager import LocalVolumeManager, VolumeManager
+
+if TYPE_CHECKING:
+    from orchestrator.kubelet.garbage.collector import ImageCollector
+    from orchestrator.kubelet.static.mirrors import MirrorPodManager
+
+replace = msgspec.structs.replace
+
+
+class NodeRequestHandler(NamedTuple):
+    """Handles requests with the parts of a kubelet. Requests and replies name a static pod by its mirror's uid."""
+
+    context: Context
+    config: NodeConfig
+    runtime: Runtime
+    volume_manager: VolumeManager
+    records: Mapping[str, PodState]
+    terminations: TerminationCounter | None
+    mirrors: MirrorPodManager | None
+    images: ImageCollector | None
+
+    async def handle_request(self, request: NodeRequest, now: float) -> Any:
+        """Compute the reply to ``request``, which the kubelet's message handler returns."""
+        context, runtime = self.context, self.runtime
+        match request:
+            case PodStats(uid=uid):
+                return await self._await_or_defer(self._pod_usages(uid))
+            case NodeStats():
+                return await self._await_or_defer(self._node_usage(request, now))
+            case OpenLog() | OpenExec() | OpenAttach() | OpenPort():
+                own_request = replace(request, pod_uid=self._resolve_mirror_uid(request.pod_uid))
+                opening = open_session(own_request, self.records, runtime, context, self.config.address)
+                return context.later(opening, "open session")
+            case ListImages():
+                return context.later(list_images(runtime), "list images")
+            case LoadImages():
+                on_loaded = None if self.images is None else self.images.pulled.disown
+                return context.later(load_images(request, runtime, context, on_loaded), "load images")
+            case RemoveImage(name=name):
+                return context.later(remove_image(name, runtime), "remove image")
+            case _:
+                assert_never(request)
+
+    async def _await_or_defer(self, usage: Coroutine[Any, Any, Any]) -> Any:
+        """Await ``usage``, in a background task if runtime calls take time, so that heartbeats are not delayed."""
+        return self.context.later(usage, "usage") if self.runtime.does_io else await usage
+
+    def _resolve_mirror_uid(self, uid: str) -> str:
+        return uid if self.mirrors is None else self.mirrors.static_uid_for(uid)
+
+    async def _pod_usages(self, uid: str) -> list[PodUsage]:
+        usages = await pod_usages(self.runtime, self._resolve_mirror_uid(uid))
+        return usages if self.mirrors is None else self.mirrors.with_mirror_uids(usages)
+
+    async def _node_usage(self, request: NodeStats, now: float) -> NodeUsage:
+        usage = await node_usage(self.runtime, self.config.name, now, request)
+        if self.mirrors is not None:
+            usage = replace(usage, pods=self.mirrors.with_mirror_uids(usage.pods))
+        if request.volumes and isinstance(self.volume_manager, LocalVolumeManager):
+            volumes = [
+                volume
+                for record in list(self.records.values())
+                for volume in await self.volume_manager.claim_usages(record)
+            ]
+            usage = replace(usage, volumes=tuple(volumes))
+        return usage if self.terminations is None else replace(usage, terminations=self.terminations.counts())

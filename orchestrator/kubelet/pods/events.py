@@ -1,0 +1,37 @@
+"""Records Events about pods, with the reasons and messages of Kubernetes. They never contain secrets."""
+
+from __future__ import annotations
+
+from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, InvolvedObject
+from orchestrator.kubelet.pods.state import PodState
+
+
+class PodEventReporter:
+    """Records Events about pods. Normal Events can be disabled, because a simulated fleet would write three for each
+    pod."""
+
+    __slots__ = ("_normal", "_recorder")
+
+    def __init__(self, recorder: EventRecorder, *, normal: bool) -> None:
+        self._recorder = recorder
+        self._normal = normal
+
+    @property
+    def is_detailed(self) -> bool:
+        """False on the nodes of a large cluster, which report only what is needed."""
+        return self._normal
+
+    def normal(self, record: PodState, reason: str, message: str, container: str = "") -> None:
+        if self._normal:
+            self._recorder.event(_involved_object(record, container), NORMAL, reason, message)
+
+    def warning(self, record: PodState, reason: str, message: str, container: str = "") -> None:
+        self._recorder.event(_involved_object(record, container), WARNING, reason, message)
+
+
+def _involved_object(record: PodState, container: str) -> InvolvedObject:
+    path = ""
+    if container:
+        init = any(init_container.name == container for init_container in record.pod().init_containers())
+        path = f"spec.{'initContainers' if init else 'containers'}{{{container}}}"
+    return InvolvedObject("v1", "Pod", record.namespace, record.name, record.uid, record.revision, path)

@@ -1,0 +1,48 @@
+"""Runs a lifecycle hook: a command in the container, an HTTP request to it, or a sleep."""
+
+from __future__ import annotations
+
+from typing import Protocol
+
+from actors import Clock
+from orchestrator.kubelet.pods.pod import Container, LifecycleHandler, Probe
+from orchestrator.kubelet.probes.prober import Prober
+from orchestrator.kubelet.probes.schedule import ProbeKind
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.runtime import ExecResult
+
+
+class CommandExecutor(Protocol):
+    async def exec(self, container_id: str, command: list[str], timeout: float) -> ExecResult: ...
+
+
+class HookRunner:
+    """Runs lifecycle hooks. ``run`` returns an empty string on success, otherwise the error."""
+
+    __slots__ = ("_clock", "_prober", "_runtime")
+
+    def __init__(self, runtime: CommandExecutor, prober: Prober, clock: Clock) -> None:
+        self._runtime = runtime
+        self._prober = prober
+        self._clock = clock
+
+    async def run(
+        self, container: Container, hook: LifecycleHandler, *, container_id: str, ip: str, seconds: float
+    ) -> str:
+        if hook.sleep is not None:
+            await self._clock.sleep(min(float(hook.sleep.seconds), seconds))
+            return ""
+        if hook.exec is not None:
+            return await self._run_exec_hook(hook.exec.command, container_id, seconds)
+        if hook.http_get is not None:
+            probe = Probe(http_get=hook.http_get, timeout_seconds=max(int(seconds), 1))
+            result = await self._prober.run_probe(container, ProbeKind.STARTUP, probe, container_id=container_id, ip=ip)
+            return "" if result.success else result.message
+        return ""
+
+    async def _run_exec_hook(self, command: list[str], container_id: str, seconds: float) -> str:
+        try:
+            result = await self._runtime.exec(container_id, command, seconds)
+        except RuntimeFailure as failure:
+            return failure.message
+        return "" if result.code == 0 else f'command "{" ".join(command)}" exited with {result.code}'

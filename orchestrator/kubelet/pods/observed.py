@@ -1,0 +1,155 @@
+"""The observed state of one pod: the runtime's report, and the kubelet's own notes on failures, probes and stops.
+
+A restarted kubelet rebuilds it: the runtime keeps attempts and exit statuses, probes run again, and back-offs begin at
+their first step.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from orchestrator.kubelet.pods import pod as view
+from orchestrator.kubelet.pods.backoff import Backoff
+from orchestrator.kubelet.pods.resize import ResizeState
+from orchestrator.kubelet.probes.schedule import ProbingState
+from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer, RuntimePod, Sandbox
+
+NO_CONTAINERS: dict[str, RuntimeContainer] = {}
+"""Shared by all pods that never restarted a container, to save memory. Must not be modified."""
+
+
+class StartFailure(msgspec.Struct, frozen=True, gc=False):
+    """Why a container, or the whole pod, could not start. ``backoff_reason`` is shown while a retry is delayed."""
+
+    reason: str
+    message: str
+    at: float
+    backoff_reason: str = ""
+    retry_at: float = 0.0
+
+
+class StopProgress(msgspec.Struct, frozen=True, gc=False):
+    """How far a container is stopped: ``hook`` while preStop runs, ``asked`` after the stop signal, then ``killed``."""
+
+    since: float
+    deadline: float
+    hook: bool = False
+    asked: bool = False
+    killed: bool = False
+    spared_until: float = 0.0
+    """The container is not killed before this time: if its hook took the whole grace period, it can still end by the
+    stop signal."""
+    late: float = 0.0
+    """The seconds that the runtime needed to send the stop signal. They do not count for the grace period."""
+
+
+class ContainerState(msgspec.Struct, gc=False):
+    """The kubelet's notes on a container. The fields from ``stopping`` to ``unhealthy`` are reset for each attempt."""
+
+    backoff: Backoff = Backoff()
+    image_backoff: Backoff = Backoff()
+    failure: StartFailure | None = None
+    attempt: int = 0
+    stopping: StopProgress | None = None
+    post_start: bool = False
+    """The postStart hook is still running."""
+    probing: ProbingState | None = None
+    unhealthy: str = ""
+    """Why the container must be restarted; empty if it need not."""
+    next_attempt: int = 0
+    """The attempt number to use next if all earlier attempts were removed from the runtime."""
+    reported: int = -1
+    """The attempt for which a BackOff Event was recorded."""
+
+
+class TerminationVerdict(msgspec.Struct, frozen=True, gc=False):
+    """The kubelet's decision to end a pod, which becomes Failed with this reason."""
+
+    reason: str
+    message: str
+    grace_seconds: float | None = None
+    """The most time that the pod gets to end; None: its own grace period."""
+    disruption: bool = False
+    """Whether the node is the cause, and not the pod. Such a pod gets the condition DisruptionTarget."""
+
+
+class ObservedPod(msgspec.Struct, gc=False):
+    """The observed state of one pod.
+
+    ``containers`` holds the latest attempt of each container by name, ``former`` the one before it.
+    """
+
+    start_time: float
+    sandbox: Sandbox | None = None
+    containers: dict[str, RuntimeContainer] = {}
+    former: dict[str, RuntimeContainer] = {}
+    memory: dict[str, ContainerState] = {}
+    volumes_ready: bool = False
+    failure: StartFailure | None = None
+    """A failure of the pod's volumes or sandbox."""
+    verdict: TerminationVerdict | None = None
+    terminating_since: float | None = None
+    gone: bool = False
+    """The API object no longer exists."""
+    resize: ResizeState | None = None
+    """The state of an unfinished in-place resize; None if the containers have the resources in the spec."""
+    stop_by: float | None = None
+    """When the pod must have ended because its node stops. It stays in the API and runs again at the next start."""
+
+    def update_from_runtime(self, runtime_pod: RuntimePod | None) -> None:
+        """Store the runtime's report. None: the runtime does not have the pod."""
+        if runtime_pod is None:
+            self.sandbox, self.containers, self.former = None, {}, {}
+            return
+        self.sandbox = runtime_pod.sandbox
+        containers: dict[str, RuntimeContainer] = {}
+        former: dict[str, RuntimeContainer] = {}
+        for container in runtime_pod.containers:
+            before = containers.get(container.name)
+            if before is not None:
+                former[container.name] = before
+            containers[container.name] = container
+        self.containers, self.former = containers, former or NO_CONTAINERS
+
+    def container_state(self, name: str) -> ContainerState:
+        """The notes on a container, created at the first call."""
+        state = self.memory.get(name)
+        if state is None:
+            state = self.memory[name] = ContainerState()
+        return state
+
+    def is_ending(self, pod: view.Pod) -> bool:
+        """Whether the pod has to stop, regardless of the state of its containers."""
+        deleting = pod.metadata.deletion_timestamp is not None
+        return deleting or self.gone or self.verdict is not None or self.stop_by is not None
+
+    def has_running_container(self) -> bool:
+        """Whether any container runs."""
+        return any(container.state is RunState.RUNNING for container in self.containers.values())
+
+    def is_running(self, name: str) -> bool:
+        container = self.containers.get(name)
+        return container is not None and container.state is RunState.RUNNING
+
+    def has_started(self, container: view.Container) -> bool:
+        """Whether the container runs, its postStart hook has ended, and its startup probe, if any, has passed."""
+        current = self.containers.get(container.name)
+        if current is None or current.state is not RunState.RUNNING:
+            return False
+        state = self.memory.get(container.name)
+        if state is None:
+            return container.startup_probe is None
+        if state.post_start:
+            return False
+        return container.startup_probe is None or (state.probing is not None and state.probing.started)
+
+    def is_ready(self, container: view.Container) -> bool:
+        """Whether the container has started and its readiness probe, if any, passes."""
+        return self.has_started(container) and self.passes_readiness(container)
+
+    def passes_readiness(self, container: view.Container) -> bool:
+        """Whether the readiness probe, if any, passes."""
+        if container.readiness_probe is None:
+            return True
+        state = self.memory.get(container.name)
+        return state is not None and state.probing is not None and state.probing.ready

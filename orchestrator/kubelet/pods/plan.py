@@ -1,0 +1,242 @@
+"""Computes the next actions for one pod on one node. Pure.
+
+The goal for a pod that should run: its volumes, one ready sandbox, its init containers completed in order (sidecars
+running), and every main container running unless its restart policy says otherwise. Nothing remains of a deleted pod.
+This corresponds to ``computePodActions`` of Kubernetes. Unlike there, stopping a container never blocks: the plan says
+when the pod must be planned again.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from orchestrator.kubelet.pods import action
+from orchestrator.kubelet.pods.action import Action
+from orchestrator.kubelet.pods.observed import ContainerState, ObservedPod, TerminationVerdict
+from orchestrator.kubelet.pods.pod import Container, Pod, is_sidecar
+from orchestrator.kubelet.pods.resize import plan_pod_level_resize, plan_resize
+from orchestrator.kubelet.pods.restart import find_restart_all_trigger, next_restart_time, should_restart
+from orchestrator.kubelet.pods.termination_plan import plan_container_stop, plan_termination
+from orchestrator.kubelet.runtime.runtime import RunState
+from orchestrator.kubelet.runtime.runtime import RuntimeContainer as RuntimeContainer
+from orchestrator.kubelet.status.phase import has_ended, is_terminal
+
+DEADLINE_MESSAGE = "Pod was active on the node longer than the specified deadline"
+
+
+class PodPlan(msgspec.Struct, frozen=True):
+    """Ordered actions, or a ``verdict`` that ends the pod. The next plan is due at ``wake_at`` (None: on a change)."""
+
+    actions: tuple[Action, ...] = ()
+    wake_at: float | None = None
+    verdict: TerminationVerdict | None = None
+
+
+class _PlanBuilder:
+    """Collects the actions and the earliest wake-up time of a plan."""
+
+    __slots__ = ("actions", "wake_at")
+
+    def __init__(self) -> None:
+        self.actions: list[Action] = []
+        self.wake_at: float | None = None
+
+    def wake_up_at(self, timestamp: float) -> None:
+        if self.wake_at is None or timestamp < self.wake_at:
+            self.wake_at = timestamp
+
+    def build(self, verdict: TerminationVerdict | None = None) -> PodPlan:
+        return PodPlan(tuple(self.actions), self.wake_at, verdict)
+
+
+def plan_pod(pod: Pod, observed: ObservedPod, now: float) -> PodPlan:
+    """Plan the next actions for ``pod``. There are none if it is as specified."""
+    steps = _PlanBuilder()
+    if _must_end(pod, observed):
+        plan_termination(pod, observed, now, steps)
+        return steps.build()
+    overdue = _check_active_deadline(pod, observed, now, steps)
+    if overdue is not None:
+        return PodPlan(verdict=overdue)
+    if has_ended(pod, observed):
+        plan_termination(pod, observed, now, steps)
+        return steps.build()
+    source = find_restart_all_trigger(pod, observed)
+    if source is None:
+        _plan_running(pod, observed, now, steps)
+    else:
+        _plan_reset(source, observed, now, steps)
+    return steps.build()
+
+
+def _plan_reset(source: RuntimeContainer, observed: ObservedPod, now: float, steps: _PlanBuilder) -> None:
+    """Kill and remove all containers, after the back-off of ``source``, whose exit triggered the pod's restart."""
+    due = next_restart_time(observed.memory.get(source.name), source)
+    if now < due:
+        steps.wake_up_at(due)
+        return
+    alive = [container.name for container in observed.containers.values() if container.state is RunState.RUNNING]
+    for name in alive:
+        plan_container_stop(
+            name, observed, now, now, steps, f"Container {name} is restarted with all others of the pod"
+        )
+    if not alive:
+        all_attempts = (*observed.former.values(), *observed.containers.values())
+        steps.actions.append(action.ResetContainers(tuple(container.id for container in all_attempts)))
+
+
+def _must_end(pod: Pod, observed: ObservedPod) -> bool:
+    return observed.is_ending(pod) or is_terminal(pod)
+
+
+def _check_active_deadline(
+    pod: Pod, observed: ObservedPod, now: float, steps: _PlanBuilder
+) -> TerminationVerdict | None:
+    seconds = pod.spec.active_deadline_seconds
+    if seconds is None:
+        return None
+    deadline = observed.start_time + seconds
+    if now >= deadline:
+        return TerminationVerdict("DeadlineExceeded", DEADLINE_MESSAGE)
+    steps.wake_up_at(deadline)
+    return None
+
+
+def _plan_running(pod: Pod, observed: ObservedPod, now: float, steps: _PlanBuilder) -> None:
+    failure = observed.failure
+    if failure is not None and now < failure.retry_at:
+        steps.wake_up_at(failure.retry_at)
+        return
+    if not observed.volumes_ready:
+        steps.actions.append(action.PrepareVolumes())
+    sandbox = observed.sandbox
+    if sandbox is None or not sandbox.ready:
+        if _stop_orphaned_containers(observed, now, steps):
+            return
+        if sandbox is not None:
+            steps.actions.append(action.StopSandbox())
+        steps.actions.append(action.CreateSandbox(0 if sandbox is None else sandbox.attempt + 1))
+    if _plan_init(pod, observed, now, steps):
+        for container in pod.spec.containers:
+            _plan_container(pod, container, observed, now, steps)
+        for container in pod.ephemeral_containers():
+            if container.name not in observed.containers:
+                _plan_container_start(container, observed, now, steps)
+    if observed.resize is not None and sandbox is not None and sandbox.ready:
+        plan_pod_level_resize(observed.resize, now, steps)
+
+
+def _stop_orphaned_containers(observed: ObservedPod, now: float, steps: _PlanBuilder) -> bool:
+    """Stop the containers of a lost sandbox. False if none runs."""
+    any_running = False
+    for container in observed.containers.values():
+        if container.state is RunState.RUNNING:
+            plan_container_stop(
+                container.name, observed, now, now, steps, "The pod's sandbox is gone, its containers are restarted"
+            )
+            any_running = True
+    return any_running
+
+
+def _plan_init(pod: Pod, observed: ObservedPod, now: float, steps: _PlanBuilder) -> bool:
+    """Plan the init containers. True if the main containers may run."""
+    init = pod.spec.init_containers
+    if not init:
+        return True
+    mains_began = any(main_container.name in observed.containers for main_container in pod.spec.containers)
+    for container in init:
+        if is_sidecar(container):
+            _plan_container(pod, container, observed, now, steps, init=True)
+            if not mains_began and not observed.has_started(container):
+                return False
+            continue
+        if mains_began:
+            continue
+        current = observed.containers.get(container.name)
+        if current is None or current.state is not RunState.EXITED or current.exit_code != 0:
+            _plan_container(pod, container, observed, now, steps, init=True)
+            return False
+    return True
+
+
+def _plan_container(
+    pod: Pod, container: Container, observed: ObservedPod, now: float, steps: _PlanBuilder, *, init: bool = False
+) -> None:
+    current = observed.containers.get(container.name)
+    if current is None:
+        _plan_container_start(container, observed, now, steps, _first_attempt(pod, container, observed))
+    elif current.state is RunState.EXITED:
+        _plan_container_restart(pod, container, observed, now, steps, init=init)
+    elif current.state is RunState.RUNNING:
+        _plan_running_container(pod, container, observed, now, steps)
+    elif not current.starting:  # A previous kubelet died after it created the container and before it started it.
+        steps.actions.append(action.RemoveContainer(current.id))
+        _plan_container_start(container, observed, now, steps, current.attempt)
+
+
+def _first_attempt(pod: Pod, container: Container, observed: ObservedPod) -> int:
+    """The attempt number for a container that is not in the runtime. The restart count continues across reboots."""
+    local_state = observed.memory.get(container.name)
+    if local_state is not None and local_state.next_attempt:
+        return local_state.next_attempt
+    last_status = pod.known_status(container.name)
+    return int(last_status.get("restartCount", 0)) + 1 if last_status.get("containerID") else 0
+
+
+def _plan_container_start(
+    container: Container, observed: ObservedPod, now: float, steps: _PlanBuilder, attempt: int = 0
+) -> None:
+    local_state = observed.memory.get(container.name)
+    failure = None if local_state is None else local_state.failure
+    if failure is not None and now < failure.retry_at:
+        steps.wake_up_at(failure.retry_at)
+    else:
+        steps.actions.append(action.RunContainer(container.name, attempt))
+
+
+def _plan_container_restart(
+    pod: Pod, container: Container, observed: ObservedPod, now: float, steps: _PlanBuilder, *, init: bool
+) -> None:
+    current = observed.containers[container.name]
+    local_state = observed.memory.get(container.name)
+    # The restart policy applies even if the kubelet stopped the container for a changed image or a failed probe.
+    if not should_restart(pod, container, current.exit_code, init=init):
+        return
+    due = next_restart_time(local_state, current)
+    if now < due:
+        steps.wake_up_at(due)
+        return
+    former = observed.former.get(container.name)
+    if former is not None:
+        steps.actions.append(action.RemoveContainer(former.id))
+    _plan_container_start(container, observed, now, steps, current.attempt + 1)
+
+
+def _plan_running_container(
+    pod: Pod, container: Container, observed: ObservedPod, now: float, steps: _PlanBuilder
+) -> None:
+    local_state = observed.memory.get(container.name)
+    restart_reason = _restart_reason(container, observed, local_state)
+    if not restart_reason and observed.resize is not None:
+        restart_reason = plan_resize(container, observed.resize, now, steps)
+    if restart_reason:
+        plan_container_stop(
+            container.name, observed, now, now + _restart_grace(pod, container, local_state), steps, restart_reason
+        )
+
+
+def _restart_reason(container: Container, observed: ObservedPod, local_state: ContainerState | None) -> str:
+    if observed.containers[container.name].image != container.image:
+        return f"Container {container.name} definition changed, will be restarted"
+    return "" if local_state is None else local_state.unhealthy
+
+
+def _restart_grace(pod: Pod, container: Container, local_state: ContainerState | None) -> float:
+    """Seconds to stop before a restart. A failed probe may define its own grace period."""
+    unhealthy = local_state.probing.unhealthy if local_state is not None and local_state.probing is not None else None
+    probe = None
+    if unhealthy is not None:
+        probe = container.startup_probe if unhealthy == "startup" else container.liveness_probe
+    if probe is not None and probe.termination_grace_period_seconds is not None:
+        return float(probe.termination_grace_period_seconds)
+    return pod.grace_seconds()

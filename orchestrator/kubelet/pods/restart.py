@@ -1,0 +1,56 @@
+"""Decides whether and when an ended container is restarted. Pure.
+
+The container's ``restartPolicyRules`` come first, then its ``restartPolicy``, then that of the pod.
+"""
+
+from __future__ import annotations
+
+from orchestrator.kubelet.pods.backoff import next_attempt_time
+from orchestrator.kubelet.pods.observed import ContainerState, ObservedPod
+from orchestrator.kubelet.pods.pod import Container, Pod, is_sidecar
+from orchestrator.kubelet.runtime.runtime import RunState
+from orchestrator.kubelet.runtime.runtime import RuntimeContainer as RuntimeContainer
+
+ALL_CONTAINERS = "RestartAllContainers"
+
+
+def should_restart(pod: Pod, container: Container, exit_code: int, *, init: bool) -> bool:
+    """Whether a container is restarted after this exit code.
+
+    An init container that succeeded is not, unless it is a sidecar.
+    """
+    if init and exit_code == 0 and not is_sidecar(container):
+        return False
+    if container.restart_policy_rules and restart_rule_action(container, exit_code):
+        return True
+    policy = container.restart_policy or pod.spec.restart_policy
+    return policy == "Always" or (policy == "OnFailure" and exit_code != 0)
+
+
+def restart_rule_action(container: Container, exit_code: int) -> str:
+    """The action of the first rule that matches; empty if none does."""
+    for rule in container.restart_policy_rules or ():
+        codes = rule.exit_codes
+        if codes is not None and (exit_code in codes.values) == (codes.operator == "In"):
+            return rule.action
+    return ""
+
+
+def find_restart_all_trigger(pod: Pod, observed: ObservedPod) -> RuntimeContainer | None:
+    """The exited container whose restart rule restarts the whole pod, init containers included; None if there is
+    none."""
+    if not observed.containers:
+        return None
+    for container in pod.every_container():
+        if not container.restart_policy_rules:
+            continue
+        current = observed.containers.get(container.name)
+        ended = current is not None and current.state is RunState.EXITED
+        if current is not None and ended and restart_rule_action(container, current.exit_code) == ALL_CONTAINERS:
+            return current
+    return None
+
+
+def next_restart_time(local_state: ContainerState | None, ended: RuntimeContainer) -> float:
+    """When an ended container may start again; 0.0: at once, whatever the clock says."""
+    return 0.0 if local_state is None else next_attempt_time(local_state.backoff, ended.finished_at)

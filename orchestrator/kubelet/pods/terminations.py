@@ -1,0 +1,68 @@
+"""Counts how often the containers of a node have ended, by kind, exit code and reason."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+
+from orchestrator.client.nodes.usage import ContainerTermination
+from orchestrator.kubelet.pods.pod import Pod
+from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer
+from orchestrator.kubelet.status.container_status import termination_reason
+
+STATUS_FIELDS = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
+
+
+class TerminationCounter:
+    """The termination counters of one kubelet.
+
+    Exits that a pod's status already showed when the kubelet started are not counted again.
+    """
+
+    __slots__ = ("_counts",)
+
+    def __init__(self) -> None:
+        self._counts: Counter[ContainerTermination] = Counter()
+
+    def count_exits(
+        self, pod: Pod, before: Mapping[str, RuntimeContainer], current: Mapping[str, RuntimeContainer]
+    ) -> None:
+        """Count the containers that have exited between two observations of a pod."""
+        for name, container in current.items():
+            if container.state is not RunState.EXITED:
+                continue
+            previous = before.get(name)
+            known = (
+                _is_exit_reported(pod, container.id)
+                if previous is None
+                else previous.id == container.id and previous.state is RunState.EXITED
+            )
+            if not known:
+                self._counts[
+                    ContainerTermination(_container_kind(pod, name), container.exit_code, termination_reason(container))
+                ] += 1
+
+    def counts(self) -> tuple[tuple[ContainerTermination, int], ...]:
+        return tuple(self._counts.items())
+
+
+def _container_kind(pod: Pod, name: str) -> str:
+    for container in pod.spec.containers:  # Main containers are the most common, so they are searched first.
+        if container.name == name:
+            return "container"
+    return (
+        "init_container"
+        if any(container.name == name for container in pod.init_containers())
+        else "ephemeral_container"
+    )
+
+
+def _is_exit_reported(pod: Pod, container_id: str) -> bool:
+    """Whether the pod's status at the API server says how this container ended."""
+    ends = (
+        (container_status.get(state) or {}).get("terminated") or {}
+        for field in STATUS_FIELDS
+        for container_status in pod.status.get(field) or ()
+        for state in ("state", "lastState")
+    )
+    return any(str(end.get("containerID")).endswith(f"://{container_id}") for end in ends)

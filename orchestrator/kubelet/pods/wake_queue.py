@@ -1,0 +1,61 @@
+"""The wake-up times of a kubelet's pods: one heap, and one timer for the earliest."""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Callable
+
+from actors import Clock, Handle
+from orchestrator.kubelet.pods.state import PodState
+
+MIN_SECONDS = 0.001
+"""The shortest timer. Without it, rounding could fire a timer again and again just before its time."""
+
+
+class WakeQueue:
+    """A queue of pods by wake-up time.
+
+    Outdated entries stay in the heap and are skipped later: only a record's current ``wake_at`` counts.
+    """
+
+    __slots__ = ("_armed_for", "_clock", "_heap", "_timer", "_wake")
+
+    def __init__(self, clock: Clock, wake: Callable[[], object]) -> None:
+        self._clock = clock
+        self._wake = wake
+        self._heap: list[tuple[float, str]] = []
+        self._armed_for: float | None = None
+        self._timer: Handle | None = None
+
+    def schedule(self, record: PodState) -> None:
+        if record.wake_at is not None:
+            heapq.heappush(self._heap, (record.wake_at, record.uid))
+            self._arm_timer()
+
+    def pop_due(self, records: dict[str, PodState]) -> list[PodState]:
+        """The pods whose wake-up time has come. Arms the timer for the next."""
+        now = self._clock.time()
+        self._armed_for = None
+        due_records: list[PodState] = []
+        while self._heap and self._heap[0][0] <= now:
+            wake_at, uid = heapq.heappop(self._heap)
+            record = records.get(uid)
+            if record is not None and record.wake_at == wake_at:
+                record.wake_at = None
+                due_records.append(record)
+        self._arm_timer()
+        return due_records
+
+    def _arm_timer(self) -> None:
+        if not self._heap:
+            return
+        earliest = self._heap[0][0]
+        if self._armed_for is None or earliest < self._armed_for:
+            self.stop()
+            self._armed_for = earliest
+            self._timer = self._clock.call_later(max(earliest - self._clock.time(), MIN_SECONDS), self._wake)
+
+    def stop(self) -> None:
+        """Cancel the timer."""
+        if self._timer is not None:
+            self._timer.cancel()

@@ -1,0 +1,134 @@
+"""Drives one pod to its specified state: observe, plan and execute until the plan is empty, then set a wake-up time."""
+
+from __future__ import annotations
+
+from actors import Clock
+from actors.log import Log
+from orchestrator.kubelet.pods.executor import ActionExecutor
+from orchestrator.kubelet.pods.plan import plan_pod
+from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.pods.terminations import TerminationCounter
+from orchestrator.kubelet.probes.manager import ProbeManager
+from orchestrator.kubelet.probes.schedule import has_exec_probes, has_probes
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.runtime import Runtime
+from orchestrator.kubelet.status.container_status import PULL_ERROR_SECONDS
+from orchestrator.kubelet.status.phase import is_terminal
+from orchestrator.kubelet.status.writer import StatusWriter
+
+MAX_ROUNDS = 32
+"""The most consecutive plans for one pod.
+
+The pod then waits ``PAUSE_SECONDS``, so that a pod that never settles cannot block others.
+"""
+PAUSE_SECONDS = 1.0
+RETRY_SECONDS = 5.0
+"""The delay before a pod is observed again after the runtime failed to report its state."""
+
+log = Log(name="orchestrator.kubelet")
+
+
+class PodWorker:
+    """Brings pods to their specified state. There is one per kubelet, which never syncs a pod twice at the same
+    time."""
+
+    __slots__ = ("_clock", "_executor", "_probes", "_runtime", "_writer", "terminations")
+
+    def __init__(
+        self, runtime: Runtime, executor: ActionExecutor, probes: ProbeManager, writer: StatusWriter, clock: Clock
+    ) -> None:
+        self._runtime = runtime
+        self._executor = executor
+        self._probes = probes
+        self._writer = writer
+        self._clock = clock
+        self.terminations = TerminationCounter()
+
+    async def sync_pod(self, record: PodState) -> None:
+        """Do all that can be done for the pod now, set ``record.wake_at`` and mark the status for writing."""
+        record.plan_at, record.probed = None, ()
+        for _ in range(MAX_ROUNDS):
+            record.needs_resync = False
+            if record.finished:
+                break
+            try:
+                if not await self._plan_and_execute(record):
+                    break
+            except RuntimeFailure as failure:
+                log.warning("the runtime did not answer", pod=record.title, reason=failure.message)
+                record.wake_at = self._clock.time() + RETRY_SECONDS
+                break
+        else:
+            record.wake_at = self._clock.time() + PAUSE_SECONDS
+        self._writer.mark_dirty(record)
+
+    async def run_due_probes(self, record: PodState) -> bool:
+        """Run only the due probes of a stable pod. False if the pod must be driven instead."""
+        now = self._clock.time()
+        if not record.probed or record.syncing or record.needs_resync or record.finished:
+            return False
+        if record.plan_at is not None and record.plan_at <= now:
+            return False
+        if not self._runtime.does_io:
+            wake_at = await self._probes.recheck_healthy_pod(record, now)
+        elif self._probes.does_io and not any(map(has_exec_probes, record.probed)):
+            _, wake_at = await self._probes.run(record, now)
+        else:  # An exec probe would fail if the runtime were down, so the pod's state is read from the runtime first.
+            return False
+        if wake_at is None:
+            return False
+        record.wake_at = wake_at if record.plan_at is None else min(wake_at, record.plan_at)
+        return True
+
+    async def _plan_and_execute(self, record: PodState) -> bool:
+        """Make and execute one plan. True if another one must follow at once."""
+        pod, observed, now = record.pod(), record.observed, self._clock.time()
+        before = observed.containers
+        observed.update_from_runtime(await self._runtime.observe(record.uid))
+        self.terminations.count_exits(pod, before, observed.containers)
+        ending = observed.is_ending(pod)
+        if ending and observed.terminating_since is None:
+            observed.terminating_since = now
+        plan = plan_pod(pod, observed, now)
+        if plan.verdict is not None:
+            observed.verdict = plan.verdict
+            return True
+        if plan.actions:
+            await self._executor.run(record, plan.actions)
+            if self._runtime.does_io:
+                self._writer.mark_dirty(record)
+                self._writer.flush_soon()
+            return True
+        record.wake_at = plan.wake_at
+        if is_terminal(pod):
+            return record.needs_resync
+        changed, wake_at = await self._probes.run(record, now)
+        if observed.memory:
+            self._schedule_backoff_wakeup(record, now)
+        record.plan_at = record.wake_at
+        if wake_at is not None and (record.wake_at is None or wake_at < record.wake_at):
+            record.wake_at = wake_at
+        if wake_at is not None and not ending:
+            record.probed = tuple(container for container in pod.every_container() if has_probes(container))
+        if observed.memory and not ending:
+            self._executor.report_back_off(record, now)
+        return record.needs_resync or (changed and _needs_plan(record, wake_at, now))
+
+    def _schedule_backoff_wakeup(self, record: PodState, now: float) -> None:
+        """Wake up when a failed pull changes its reason from ErrImagePull to ImagePullBackOff."""
+        for local_state in record.observed.memory.values():
+            failure = local_state.failure
+            if failure is not None and failure.backoff_reason:
+                switch_at = failure.at + PULL_ERROR_SECONDS
+                if now < switch_at and (record.wake_at is None or switch_at < record.wake_at):
+                    record.wake_at = switch_at
+
+
+def _needs_plan(record: PodState, wake_at: float | None, now: float) -> bool:
+    """Whether changed probe results require another plan or probe at once.
+
+    Usually they change only the status, unless a container is unhealthy or others wait for an init container.
+    """
+    if wake_at is None or wake_at <= now or record.pod().spec.init_containers:
+        return True
+    return any(local_state.unhealthy for local_state in record.observed.memory.values())

@@ -1,0 +1,185 @@
+"""Runs the due probes of a pod and records their results."""
+
+from __future__ import annotations
+
+from actors import Clock
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.kubelet.pods.events import PodEventReporter
+from orchestrator.kubelet.pods.executor import RequestSync, SpawnTask
+from orchestrator.kubelet.pods.observed import ContainerState
+from orchestrator.kubelet.pods.pod import Container, is_sidecar
+from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.probes import schedule
+from orchestrator.kubelet.probes.prober import Prober, ProbeResult
+from orchestrator.kubelet.probes.schedule import DueProbe, ProbingState
+from orchestrator.kubelet.runtime.runtime import RunState
+from orchestrator.kubelet.runtime.runtime import RuntimeContainer as Seen
+
+
+class ProbeManager:
+    """Runs the probes of all pods of one kubelet."""
+
+    __slots__ = ("_clock", "_in_flight", "_prober", "_reporter", "_request_sync", "_spawn")
+
+    def __init__(
+        self, prober: Prober, reporter: PodEventReporter, clock: Clock, *, spawn: SpawnTask, request_sync: RequestSync
+    ) -> None:
+        self._prober = prober
+        self._reporter = reporter
+        self._clock = clock
+        self._spawn = spawn
+        self._request_sync = request_sync
+        self._in_flight: dict[tuple[str, schedule.ProbeKind], None] = {}
+        """The probes under way, by container id and kind."""
+
+    @property
+    def does_io(self) -> bool:
+        """Whether probes take time, and so run in the background."""
+        return self._prober.does_io
+
+    async def run(self, record: PodState, now: float) -> tuple[bool, float | None]:
+        """Run the due probes. Returns whether the state of a container changed, and the time of the next probe.
+
+        While a deleted pod ends, only readiness is probed: its endpoints say whether it still serves.
+        """
+        pod, ending = record.pod(), record.observed.terminating_since is not None
+        if ending and (record.observed.gone or not pod.deleting):
+            return False, None
+        changed, wake_at = False, None
+        for container in pod.every_container():
+            if not schedule.has_probes(container):
+                continue
+            current = record.observed.containers.get(container.name)
+            if current is None or current.state is not RunState.RUNNING:
+                continue
+            local_state = self._ensure_probing_state(record, container, current)
+            if (
+                (local_state.stopping is not None and not ending)
+                or local_state.post_start
+                or local_state.probing is None
+            ):
+                continue
+            if ending:
+                local_state.probing = schedule.keep_only_readiness(local_state.probing)
+            changed = await self._run_due_probes(record, container, current, local_state, now) or changed
+            next_time = schedule.next_probe_time(local_state.probing)
+            if next_time is not None and (wake_at is None or next_time < wake_at):
+                wake_at = next_time
+        return changed, wake_at
+
+    async def recheck_healthy_pod(self, record: PodState, now: float) -> float | None:
+        """Run the due probes of a healthy pod. Returns the time of the next one, or None if anything has changed."""
+        wake_at: float | None = None
+        for container in record.probed:
+            current = record.observed.containers.get(container.name)
+            local_state = record.observed.memory.get(container.name)
+            if (
+                current is None
+                or current.state is not RunState.RUNNING
+                or local_state is None
+                or local_state.stopping is not None
+            ):
+                return None
+            probing = local_state.probing
+            if probing is None or local_state.attempt != current.attempt or not (probing.started and probing.ready):
+                return None
+            for due_probe in schedule.due_probes(container, probing, now):
+                result = await self._run_probe(record, container, current, due_probe)
+                if not result.success:
+                    return None
+                probing = schedule.apply_probe_result(
+                    container, probing, due_probe.kind, success=True, now=now, until=result.until
+                )
+            local_state.probing = probing
+            next_time = schedule.next_probe_time(probing)
+            if next_time is not None and (wake_at is None or next_time < wake_at):
+                wake_at = next_time
+        return wake_at
+
+    def _ensure_probing_state(self, record: PodState, container: Container, current: Seen) -> ContainerState:
+        local_state = record.observed.container_state(container.name)
+        if local_state.probing is None or local_state.attempt != current.attempt:
+            local_state.attempt = current.attempt
+            last_status = _last_written_status(record.pod().status, container, current)
+            local_state.probing = schedule.initial_probing_state(
+                container,
+                current.started_at,
+                ready=bool(last_status.get("ready")),
+                started=bool(last_status.get("started")),
+            )
+        return local_state
+
+    async def _run_due_probes(
+        self, record: PodState, container: Container, current: Seen, local_state: ContainerState, now: float
+    ) -> bool:
+        assert local_state.probing is not None
+        due = schedule.due_probes(container, local_state.probing, now, include_postponed=not self._prober.does_io)
+        if not due:
+            return False
+        if self._prober.does_io:
+            local_state.probing = schedule.postpone_running_probes(local_state.probing, due, now)
+            for due_probe in due:
+                if (current.id, due_probe.kind) not in self._in_flight:
+                    self._in_flight[current.id, due_probe.kind] = None
+                    self._spawn(
+                        self._run_probe_in_background(record, container, current, due_probe),
+                        f"{due_probe.kind} probe {record.title}",
+                    )
+            return False
+        changed = False
+        for due_probe in due:
+            result = await self._run_probe(record, container, current, due_probe)
+            changed = self._record_result(record, container, due_probe, result) or changed
+        return changed
+
+    async def _run_probe(self, record: PodState, container: Container, current: Seen, due: DueProbe) -> ProbeResult:
+        sandbox = record.observed.sandbox
+        ip = sandbox.ip if sandbox is not None else ""
+        return await self._prober.run_probe(container, due.kind, due.probe, container_id=current.id, ip=ip)
+
+    async def _run_probe_in_background(
+        self, record: PodState, container: Container, probed: Seen, due: DueProbe
+    ) -> None:
+        try:
+            result = await self._run_probe(record, container, probed, due)
+        finally:
+            del self._in_flight[probed.id, due.kind]
+        is_current = record.observed.container_state(container.name).attempt == probed.attempt
+        if is_current and self._record_result(record, container, due, result):
+            self._request_sync(record.uid)
+
+    def _record_result(self, record: PodState, container: Container, due: DueProbe, result: ProbeResult) -> bool:
+        local_state = record.observed.container_state(container.name)
+        before = local_state.probing
+        if before is None:
+            return False
+        if due.kind is not schedule.ProbeKind.READINESS and record.observed.terminating_since is not None:
+            return False
+        now = self._clock.time()
+        after = schedule.apply_probe_result(
+            container, before, due.kind, success=result.success, now=now, until=result.until
+        )
+        local_state.probing = after
+        if not result.success:
+            title = due.kind.value.capitalize()
+            self._reporter.warning(record, "Unhealthy", f"{title} probe failed: {result.message}", container.name)
+        elif result.warning:
+            text = f"{due.kind.value.capitalize()} probe warning: {result.warning}"
+            self._reporter.warning(record, "ProbeWarning", text, container.name)
+        if after.unhealthy is not None and before.unhealthy is None:
+            local_state.unhealthy = f"Container {container.name} failed {after.unhealthy} probe, will be restarted"
+        return _has_outcome_changed(before, after)
+
+
+def _has_outcome_changed(before: ProbingState, after: ProbingState) -> bool:
+    return (before.started, before.ready, before.unhealthy) != (after.started, after.ready, after.unhealthy)
+
+
+def _last_written_status(status: Object, container: Container, current: Seen) -> Object:
+    """The last written status of this container, so that a ready pod stays ready when the kubelet restarts."""
+    field = "initContainerStatuses" if is_sidecar(container) else "containerStatuses"
+    for entry in status.get(field) or ():
+        if entry.get("name") == container.name and str(entry.get("containerID", "")).endswith(f"://{current.id}"):
+            container_status: Object = entry
+            return container_status
+    return {}

@@ -1,0 +1,85 @@
+"""Probes of real containers: HTTP, TCP, gRPC health and commands."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator
+
+from orchestrator.kubelet.pods.hook import CommandExecutor
+from orchestrator.kubelet.pods.pod import Container, Probe
+from orchestrator.kubelet.probes.http_probe import probe_http
+from orchestrator.kubelet.probes.prober import ProbeResult
+from orchestrator.kubelet.probes.schedule import ProbeKind, resolve_port
+from orchestrator.kubelet.runtime.errors import ExecTimeout, RuntimeFailure
+
+MAX_PROBES = 64
+"""The most probes that run at once on one node. Others wait, which does not count towards their timeout."""
+MAX_COMMAND_STARTS = 4
+"""The most exec probes that start at once. A start costs the runtime some 50 ms of CPU time, so in a burst, as after
+a restart of the kubelet, all would time out."""
+COMMAND_START_SECONDS = 0.5
+"""After this time a command counts as started, so that slow commands do not hold up the others."""
+
+
+class NetworkProber:
+    """Probes the real containers of one node. ``host`` is the address of pods that use the node's network."""
+
+    def __init__(self, runtime: CommandExecutor, host: str) -> None:
+        self.does_io = True
+        self._runtime = runtime
+        self._host = host
+        self._slots = asyncio.Semaphore(MAX_PROBES)
+        self._starts = asyncio.Semaphore(MAX_COMMAND_STARTS)
+
+    async def run_probe(
+        self, container: Container, kind: ProbeKind, probe: Probe, *, container_id: str, ip: str
+    ) -> ProbeResult:
+        seconds = float(max(probe.timeout_seconds, 1))
+        start_slot = contextlib.nullcontext() if probe.exec is None else self._hold_start_slot()
+        try:
+            async with start_slot, self._slots, asyncio.timeout(seconds):
+                return await self._dispatch_probe(container, probe, container_id, ip or self._host, seconds)
+        except TimeoutError:
+            if probe.exec is not None:
+                return ProbeResult(False, ExecTimeout(probe.exec.command, seconds).message)
+            return ProbeResult(False, f"no answer within {seconds:g}s")
+        except (OSError, RuntimeFailure, ValueError) as failure:
+            return ProbeResult(False, str(failure))
+
+    @contextlib.asynccontextmanager
+    async def _hold_start_slot(self) -> AsyncIterator[None]:
+        """Hold a slot until the command ends, but for at most ``COMMAND_START_SECONDS``."""
+        await self._starts.acquire()
+        with contextlib.ExitStack() as slot:
+            slot.callback(self._starts.release)
+            slot.callback(asyncio.get_running_loop().call_later(COMMAND_START_SECONDS, slot.close).cancel)
+            yield
+
+    async def _dispatch_probe(
+        self, container: Container, probe: Probe, container_id: str, ip: str, seconds: float
+    ) -> ProbeResult:
+        if probe.exec is not None:
+            return await self._run_exec_probe(probe.exec.command, container_id, seconds)
+        if probe.http_get is not None:
+            return await probe_http(probe.http_get, resolve_port(container, probe.http_get.port), ip)
+        if probe.tcp_socket is not None:
+            target = probe.tcp_socket.host or ip
+            _, writer = await asyncio.open_connection(target, resolve_port(container, probe.tcp_socket.port))
+            writer.close()
+            return ProbeResult(True)
+        if probe.grpc is not None:
+            from orchestrator.kubelet.probes.grpc_health import (
+                is_serving,  # Imported late: h2 and aiohttp slow the start.
+            )
+
+            serving = await is_serving(ip, probe.grpc.port, probe.grpc.service, seconds)
+            return ProbeResult(serving, "" if serving else "the gRPC health service does not say SERVING")
+        return ProbeResult(False, "expected one of exec, httpGet, tcpSocket, grpc, found none")
+
+    async def _run_exec_probe(self, command: list[str], container_id: str, seconds: float) -> ProbeResult:
+        try:
+            result = await self._runtime.exec(container_id, command, seconds)
+        except ExecTimeout as failure:
+            return ProbeResult(False, failure.message)
+        return ProbeResult(result.code == 0, result.output.decode(errors="replace").strip()[-512:])

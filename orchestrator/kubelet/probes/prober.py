@@ -1,0 +1,77 @@
+"""The interface through which the kubelet probes containers, and its simulated implementation."""
+
+from __future__ import annotations
+
+from typing import Protocol
+
+import msgspec
+
+from orchestrator.kubelet.pods.pod import Container, Probe
+from orchestrator.kubelet.probes.schedule import ProbeKind, resolve_port
+from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
+from orchestrator.kubelet.runtime.slow import SlowRuntime
+
+
+class ProbeResult(msgspec.Struct, frozen=True):
+    """The result of a probe. ``message`` explains a failure."""
+
+    success: bool
+    message: str = ""
+    warning: str = ""
+    """A warning for the user about a probe that succeeded."""
+    until: float = 0.0
+    """Unix seconds until which a success is guaranteed, unless the runtime reports a change."""
+
+
+class Prober(Protocol):
+    does_io: bool
+    """Whether a probe may take time. If not, it runs within the kubelet's handler."""
+
+    async def run_probe(
+        self, container: Container, kind: ProbeKind, probe: Probe, *, container_id: str, ip: str
+    ) -> ProbeResult:
+        """Run one probe within its timeout. A failing container is a result, never an exception."""
+
+
+class SimulatedProber:
+    """Takes the result from the behaviour of the simulated container, for every kind of probe."""
+
+    __slots__ = ("_runtime", "does_io")
+
+    def __init__(self, runtime: SimulatedRuntime) -> None:
+        self.does_io = False
+        self._runtime = runtime
+
+    async def run_probe(
+        self, container: Container, kind: ProbeKind, probe: Probe, *, container_id: str, ip: str
+    ) -> ProbeResult:
+        action = probe.http_get or probe.tcp_socket
+        if action is not None and isinstance(action.port, str):
+            try:
+                resolve_port(container, action.port)
+            except ValueError as error:
+                return ProbeResult(False, str(error))
+        path = (probe.http_get.path or "/") if probe.http_get is not None else ""
+        healthy = self._runtime.passes_probe(container_id, readiness=kind is not ProbeKind.LIVENESS, path=path)
+        if not healthy:
+            return ProbeResult(False, "the simulated container says no")
+        return ProbeResult(
+            True, until=self._runtime.healthy_until(container_id, readiness=kind is not ProbeKind.LIVENESS)
+        )
+
+
+class SlowProber:
+    """The prober of a ``SlowRuntime``. Its probes take time, so the kubelet runs each in a task."""
+
+    __slots__ = ("_prober", "_runtime", "does_io")
+
+    def __init__(self, runtime: SlowRuntime) -> None:
+        self.does_io = True
+        self._runtime = runtime
+        self._prober = SimulatedProber(runtime)
+
+    async def run_probe(
+        self, container: Container, kind: ProbeKind, probe: Probe, *, container_id: str, ip: str
+    ) -> ProbeResult:
+        async with self._runtime.round_trip():
+            return await self._prober.run_probe(container, kind, probe, container_id=container_id, ip=ip)

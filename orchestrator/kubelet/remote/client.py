@@ -1,0 +1,108 @@
+"""The HTTPS port of a kubelet on another machine: its address, and mutual TLS authentication.
+
+The kubelet's certificate must be signed by the authority that its Node object names: only the node itself, and
+administrators, can write that object. The kubelet authenticates the API server by a certificate of the cluster's CA.
+"""
+
+from __future__ import annotations
+
+import ssl
+import tempfile
+from collections.abc import Callable
+from typing import Any
+
+import aiohttp
+import msgspec
+
+from actors import Refused
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
+
+CONNECT_SECONDS = 5.0
+REQUEST_SECONDS = 60.0
+KeyPairFactory = Callable[[], tuple[bytes, bytes]]
+"""Returns certificate and key of the API server, as PEM."""
+
+
+class KubeletEndpoint(msgspec.Struct, frozen=True):
+    host: str
+    port: int
+    authority: str
+
+    def url(self, path: str) -> str:
+        host = f"[{self.host}]" if ":" in self.host else self.host
+        return f"https://{host}:{self.port}/{path}"
+
+
+def kubelet_endpoint(node: Object) -> KubeletEndpoint | None:
+    """Pure: where the kubelet of a Node listens; None if the node is not one that has joined, or not ready yet."""
+    authority = (node["metadata"].get("annotations") or {}).get(KUBELET_AUTHORITY_ANNOTATION)
+    status = node.get("status") or {}
+    addresses = [address["address"] for address in status.get("addresses") or () if address["type"] == "InternalIP"]
+    port = ((status.get("daemonEndpoints") or {}).get("kubeletEndpoint") or {}).get("Port")
+    return KubeletEndpoint(addresses[0], int(port), authority) if authority and addresses and port else None
+
+
+class KubeletClient:
+    """An HTTPS client for the kubelet of one node. ``find_node`` returns the current Node object, or None if it is
+    deleted."""
+
+    def __init__(self, name: str, find_node: Callable[[], Object | None], make_pair: KeyPairFactory) -> None:
+        self._name = name
+        self._find_node = find_node
+        self._make_pair = make_pair
+        self._session: aiohttp.ClientSession | None = None
+        self._endpoint: KubeletEndpoint | None = None
+
+    async def request(self, method: str, path: str, query: dict[str, str] | None = None) -> bytes:
+        """The body of a successful response. Raises ``Refused``."""
+        session, endpoint = await self._ensure_session()
+        try:
+            async with session.request(
+                method, endpoint.url(path), params=query, server_hostname=self._name
+            ) as response:
+                body = await response.read()
+        except (aiohttp.ClientError, TimeoutError, OSError) as failure:
+            raise self._unreachable_error(endpoint, failure) from failure
+        if response.status >= 400:
+            raise Refused("not-found" if response.status == 404 else "failed", body.decode(errors="replace").strip())
+        return body
+
+    async def open_websocket(self, path: str) -> aiohttp.ClientWebSocketResponse:
+        """Open a WebSocket to ``path`` of the kubelet. Raises ``Refused``."""
+        session, endpoint = await self._ensure_session()
+        try:
+            return await session.ws_connect(endpoint.url(path), server_hostname=self._name, max_msg_size=0)
+        except (aiohttp.ClientError, TimeoutError, OSError) as failure:
+            raise self._unreachable_error(endpoint, failure) from failure
+
+    async def close(self) -> None:
+        if self._session is not None:
+            await self._session.close()
+            self._session = None
+
+    def _unreachable_error(self, endpoint: KubeletEndpoint, failure: Exception) -> Refused:
+        reason = str(failure) or type(failure).__name__
+        return Refused("failed", f"the kubelet of node {self._name} at {endpoint.host}:{endpoint.port}: {reason}")
+
+    async def _ensure_session(self) -> tuple[aiohttp.ClientSession, KubeletEndpoint]:
+        node = self._find_node()
+        endpoint = None if node is None else kubelet_endpoint(node)
+        if endpoint is None:
+            raise Refused("failed", f"node {self._name} has not named the port of its kubelet yet")
+        if self._session is None or self._endpoint != endpoint:
+            await self.close()
+            timeout = aiohttp.ClientTimeout(total=REQUEST_SECONDS, sock_connect=CONNECT_SECONDS)
+            connector = aiohttp.TCPConnector(ssl=_make_tls_context(endpoint.authority, *self._make_pair()), limit=0)
+            self._session, self._endpoint = aiohttp.ClientSession(connector=connector, timeout=timeout), endpoint
+        return self._session, endpoint
+
+
+def _make_tls_context(authority: str, certificate: bytes, key: bytes) -> ssl.SSLContext:
+    context: Any = ssl.create_default_context(cadata=authority)
+    with tempfile.NamedTemporaryFile() as pair:  # OpenSSL reads keys only from a file
+        pair.write(certificate + b"\n" + key)
+        pair.flush()
+        context.load_cert_chain(pair.name)
+    typed_context: ssl.SSLContext = context
+    return typed_context

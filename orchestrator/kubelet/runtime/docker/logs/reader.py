@@ -1,0 +1,158 @@
+"""Reads the log of a container from the engine."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncGenerator, AsyncIterator
+from typing import TYPE_CHECKING, Any
+
+import msgspec
+
+from orchestrator.kubelet.runtime.docker.engine import translate_engine_errors
+from orchestrator.kubelet.runtime.docker.logs.entries import LineJoiner, LogEntry, LogEntryParser, count_tail_entries
+from orchestrator.kubelet.runtime.docker.logs.position import FollowPosition
+from orchestrator.kubelet.runtime.runtime import LogOptions
+
+if TYPE_CHECKING:
+    import aiodocker
+
+TAIL_GROWTH_FACTOR = 8
+"""The factor by which more entries are requested when the previous request did not cover enough lines."""
+SILENT_SECONDS = 2.0
+"""After this silence of a followed log, the engine is asked whether it has more. The time then doubles."""
+MAX_SILENT_SECONDS = 30.0
+STDOUT = 1
+
+
+class ResponseCloser:
+    """Adapts a response to ``aclosing``, so that it is closed even if it was not read to the end."""
+
+    def __init__(self, response: Any) -> None:
+        self._response = response
+
+    async def aclose(self) -> None:
+        self._response.close()
+
+
+async def read_log(docker: aiodocker.Docker, container_id: str, options: LogOptions) -> AsyncIterator[bytes]:
+    """Yield the log by ``options``. Raises ``RuntimeFailure``."""
+    with translate_engine_errors("LogFailed"):
+        inspected = await docker.containers.container(container_id).show()
+        log = _LogReader(docker, container_id, options, tty=bool(inspected["Config"]["Tty"]))
+        lines, remaining = LineJoiner(), options.limit_bytes
+        async with contextlib.aclosing(log.read_batches()) as batches:
+            async for batch in batches:
+                if not (data := b"".join(map(lines.format_entry, batch))):
+                    continue
+                yield data if remaining is None else data[:remaining]
+                if remaining is not None:
+                    remaining -= len(data)
+                    if remaining <= 0:
+                        return
+
+
+class _LogReader:
+    def __init__(self, docker: aiodocker.Docker, container_id: str, options: LogOptions, *, tty: bool) -> None:
+        self._docker = docker
+        self._path = f"containers/{container_id}/logs"
+        self._options = options
+        self._tty = tty
+
+    async def read_batches(self) -> AsyncGenerator[list[LogEntry], None]:
+        options = self._options
+        tail_entries = None if options.tail_lines is None else await self._fetch_tail(options.tail_lines)
+        if options.follow:
+            async with contextlib.aclosing(
+                self._follow_entries("all" if tail_entries is None else str(len(tail_entries)))
+            ) as batches:
+                async for batch in batches:
+                    yield [
+                        entry if options.timestamps else LogEntry(entry.stream, b"", entry.text)
+                        for entry in batch
+                        if options.stream != ("Stderr" if entry.stream == STDOUT else "Stdout")
+                    ]
+        elif tail_entries is None:
+            async with contextlib.aclosing(self._stream_entries("all", options)) as batches:
+                async for batch in batches:
+                    yield batch
+        else:
+            yield tail_entries
+
+    async def _follow_entries(self, tail: str) -> AsyncGenerator[list[LogEntry], None]:
+        """The entries of both streams, with timestamps.
+
+        Docker 20.10 can miss the rotation of a log file. It then sends nothing more, and leaves out the rest when the
+        container ends. So the log is requested again if its newest entry has not arrived.
+        """
+        options = LogOptions(follow=True, timestamps=True, since=self._options.since)
+        position = FollowPosition(await self._fetch_newest_entry() if tail == "0" else None)
+        while True:
+            ended = False
+            async with contextlib.aclosing(self._stream_entries(tail, options)) as batches:
+                async for batch in batches:
+                    yield [entry for entry in batch if position.advance(entry)]
+                    if not batch and await self._is_ahead_of(position):
+                        break
+                else:
+                    ended = True
+            if ended and not (options.follow and await self._is_ahead_of(position)):
+                return
+            since = max(position.rewind(), self._options.since)
+            tail, options = "all", LogOptions(follow=not ended, timestamps=True, since=since)
+
+    async def _is_ahead_of(self, position: FollowPosition) -> bool:
+        newest = await self._fetch_newest_entry()
+        return newest is not None and not position.is_at(newest)
+
+    async def _fetch_newest_entry(self) -> LogEntry | None:
+        """The last entry; None if there is none, or if the container is gone."""
+        entries: list[LogEntry] = []
+        with translate_engine_errors("LogFailed", ignore_missing=True):
+            entries = await self._fetch_entries("1", LogOptions(timestamps=True, since=self._options.since))
+        return entries[-1] if entries and entries[-1].time else None
+
+    async def _fetch_tail(self, lines: int) -> list[LogEntry]:
+        """The log entries of the last ``lines`` lines. The engine counts entries, and a long line has several."""
+        requested = lines + 1
+        while lines:
+            entries = await self._fetch_entries(str(requested), msgspec.structs.replace(self._options, follow=False))
+            count = count_tail_entries(entries, lines)
+            if count <= len(entries):
+                return entries[len(entries) - count :]
+            if len(entries) < requested:
+                return entries
+            requested *= TAIL_GROWTH_FACTOR
+        return []
+
+    async def _fetch_entries(self, tail: str, options: LogOptions) -> list[LogEntry]:
+        return [entry async for batch in self._stream_entries(tail, options) for entry in batch]
+
+    async def _stream_entries(self, tail: str, options: LogOptions) -> AsyncGenerator[list[LogEntry], None]:
+        """The entries as they arrive. While a followed log is silent, an empty list is yielded now and then."""
+        params: dict[str, str | int] = {
+            "stdout": int(options.stream != "Stderr"),
+            "stderr": int(options.stream != "Stdout"),
+            "timestamps": int(options.timestamps),
+            "follow": int(options.follow),
+            "tail": tail,
+        }
+        if options.since:
+            params["since"] = f"{options.since:.9f}"
+        entries = LogEntryParser(tty=self._tty, timestamps=options.timestamps)
+        query = self._docker._query(self._path, params=params, timeout=None)
+        async with query as response, contextlib.aclosing(ResponseCloser(response)):
+            seconds = SILENT_SECONDS
+            while not response.content.at_eof():
+                try:
+                    async with asyncio.timeout(seconds if options.follow else None):
+                        data = await response.content.readany()
+                except TimeoutError:
+                    seconds = min(seconds * 2, MAX_SILENT_SECONDS)
+                    yield []
+                    continue
+                if batch := entries.feed(data):
+                    seconds = SILENT_SECONDS
+                    yield batch
+        if batch := entries.flush():
+            yield batch

@@ -1,0 +1,125 @@
+"""Reads the resource usage of sessions and the size of this machine from /proc. Blocking: call it in a thread."""
+
+from __future__ import annotations
+
+import os
+import platform
+import shutil
+from pathlib import Path
+
+from orchestrator.client.nodes.usage import FilesystemStats, MachineUsage
+from orchestrator.kubelet.runtime.runtime import MachineInfo
+
+TICK_NANOSECONDS = 1_000_000_000 // os.sysconf("SC_CLK_TCK")
+PAGE_BYTES = os.sysconf("SC_PAGE_SIZE")
+PROC = Path("/proc")
+
+
+def stat_fields(pid: int) -> list[bytes]:
+    """The fields of ``/proc/<pid>/stat``, beginning with the state (field 3). Empty if there is no such process."""
+    try:
+        return (PROC / str(pid) / "stat").read_bytes().rsplit(b")", 1)[1].split()
+    except OSError:
+        return []
+
+
+def start_ticks(pid: int) -> int:
+    """The start time of a process (field 22), 0 if there is none. With the pid it identifies the process for ever."""
+    fields = stat_fields(pid)
+    return int(fields[19]) if fields and fields[0] != b"Z" else 0
+
+
+def session_usage(leaders: set[int]) -> dict[int, tuple[int, int]]:
+    """CPU nanoseconds and resident bytes of the sessions with these leaders, by the leader's pid."""
+    usage: dict[int, tuple[int, int]] = {}
+    for name in os.listdir(PROC):
+        if not name.isdigit():
+            continue
+        fields = stat_fields(int(name))
+        if not fields or int(fields[3]) not in leaders:
+            continue
+        leader = int(fields[3])
+        cpu, memory = usage.get(leader, (0, 0))
+        cpu += sum(map(int, fields[11:15])) * TICK_NANOSECONDS or _subtick_cpu_time(int(name))
+        usage[leader] = (cpu, memory + int(fields[21]) * PAGE_BYTES)
+    return usage
+
+
+def session_pids(leader: int) -> list[int]:
+    """The processes of the session with this leader."""
+    numbers = [int(name) for name in os.listdir(PROC) if name.isdigit()]
+    return [pid for pid in numbers if (fields := stat_fields(pid)) and int(fields[3]) == leader]
+
+
+def _subtick_cpu_time(pid: int) -> int:
+    """The CPU nanoseconds of a process that used less than a clock tick. metrics-server drops pods that report 0."""
+    fields = _read_text_or_empty(f"/proc/{pid}/schedstat").split()
+    return int(fields[0]) if fields else 0
+
+
+def machine_usage(folder: Path) -> MachineUsage | None:
+    """The usage of this machine, and of the disk with ``folder``. None if the system has no /proc."""
+    stat = dict(line.partition(" ")[::2] for line in _read_text_or_empty("/proc/stat").splitlines())
+    memory = dict(line.partition(":")[::2] for line in _read_text_or_empty("/proc/meminfo").splitlines())
+    if "cpu" not in stat or "MemTotal" not in memory:
+        return None
+    user, nice, system, _, _, *interrupts = map(int, stat["cpu"].split()[:8])
+    total, free, cache = (int(memory.get(key, "0").split()[0]) for key in ("MemTotal", "MemFree", "Inactive(file)"))
+    return MachineUsage(
+        cpu_nanoseconds=(user + nice + system + sum(interrupts)) * TICK_NANOSECONDS,
+        memory_bytes=max(total - free - cache, 0) * 1024,
+        cores=os.cpu_count() or 1,
+        memory_capacity_bytes=total * 1024,
+        started_at=float(stat.get("btime", "0")),
+        disk=disk_usage(folder),
+        memory_available_bytes=int(memory["MemAvailable"].split()[0]) * 1024 if "MemAvailable" in memory else None,
+        inactive_file_bytes=cache * 1024,
+        rss_bytes=int(memory.get("AnonPages", "0").split()[0]) * 1024,
+    )
+
+
+def pid_availability() -> tuple[int, int] | None:
+    """How many ids for processes and threads are free, and how many there are. None if the system does not tell."""
+    try:
+        limit = min(int(_read_text_or_empty(f"/proc/sys/kernel/{name}")) for name in ("pid_max", "threads-max"))
+        return max(limit - int(_read_text_or_empty("/proc/loadavg").split()[3].partition("/")[2]), 0), limit
+    except (IndexError, ValueError):
+        return None
+
+
+def disk_usage(folder: Path) -> FilesystemStats:
+    stats = os.statvfs(folder)
+    size = stats.f_frsize
+    used = (stats.f_blocks - stats.f_bfree) * size
+    return FilesystemStats(stats.f_blocks * size, stats.f_bavail * size, used, stats.f_files, stats.f_ffree)
+
+
+def _read_text_or_empty(path: str) -> str:
+    try:
+        return Path(path).read_text().strip()
+    except OSError:
+        return ""
+
+
+def _os_name() -> str:
+    for line in _read_text_or_empty("/etc/os-release").splitlines():
+        if line.startswith("PRETTY_NAME="):
+            return line.split("=", 1)[1].strip('"')
+    return "Linux"
+
+
+def read_machine_info(folder: Path, runtime_version: str) -> MachineInfo:
+    """This machine as a node. Its storage is that of the disk with ``folder``."""
+    names = {"x86_64": "amd64", "aarch64": "arm64"}
+    return MachineInfo(
+        cpu_millis=(os.cpu_count() or 1) * 1000,
+        memory_bytes=os.sysconf("SC_PHYS_PAGES") * PAGE_BYTES,
+        storage_bytes=shutil.disk_usage(folder).total,
+        runtime_version=runtime_version,
+        architecture=names.get(platform.machine(), platform.machine()),
+        operating_system=platform.system().lower(),
+        kernel_version=platform.release(),
+        os_image=_os_name(),
+        machine_id=_read_text_or_empty("/etc/machine-id"),
+        boot_id=_read_text_or_empty("/proc/sys/kernel/random/boot_id"),
+    )

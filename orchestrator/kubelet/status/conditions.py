@@ -1,0 +1,125 @@
+"""The pod conditions that the kubelet sets. Pure.
+
+Conditions of other components, such as readiness gates, are kept unchanged.
+"""
+
+from __future__ import annotations
+
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.timestamps import rfc3339
+from orchestrator.kubelet.pods import resize
+from orchestrator.kubelet.pods.observed import ObservedPod
+from orchestrator.kubelet.pods.pod import Container, Pod, is_sidecar
+from orchestrator.kubelet.runtime.runtime import RunState
+from orchestrator.kubelet.status.phase import is_initialized
+
+OWNED_CONDITIONS = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled")
+DISRUPTION = "DisruptionTarget"
+
+ConditionState = tuple[str, str, str]
+"""Status, reason and message of a condition."""
+
+TRUE: ConditionState = ("True", "", "")
+
+
+def pod_conditions(pod: Pod, observed: ObservedPod, phase: str, now: float) -> list[Object]:
+    """All conditions of the pod. The transition time changes only with the status."""
+    before: dict[str, Object] = {condition["type"]: condition for condition in pod.status.get("conditions") or ()}
+    containers = _containers_ready_condition(pod, observed, phase)
+    states = (
+        TRUE if observed.sandbox is not None and observed.sandbox.ready else ("False", "", ""),
+        _initialized_condition(pod, observed, phase),
+        _ready_condition(pod, before, containers),
+        containers,
+        TRUE,
+    )
+    timestamp = rfc3339(now)
+    generation = pod.metadata.generation
+    result = [
+        _make_condition(kind, state, before.get(kind), timestamp, generation)
+        for kind, state in zip(OWNED_CONDITIONS, states, strict=True)
+    ]
+    if len(before) > 1:
+        result += [
+            condition
+            for kind, condition in before.items()
+            if kind not in OWNED_CONDITIONS and kind not in resize.RESIZE_CONDITIONS
+        ]
+    if observed.verdict is not None and observed.verdict.disruption:
+        state = ("True", "TerminationByKubelet", observed.verdict.message)
+        result = [condition for condition in result if condition["type"] != DISRUPTION]
+        result.append(_make_condition(DISRUPTION, state, before.get(DISRUPTION), timestamp, generation))
+    if observed.resize is not None:
+        result += resize.resize_conditions(observed.resize)
+    return result
+
+
+def _make_condition(kind: str, state: ConditionState, before: Object | None, timestamp: str, generation: int) -> Object:
+    status, reason, message = state
+    if before is not None and before.get("status") == status:
+        timestamp = before.get("lastTransitionTime") or timestamp
+    condition: Object = {
+        "type": kind,
+        "observedGeneration": generation,
+        "status": status,
+        "lastTransitionTime": timestamp,
+    }
+    if reason:
+        condition["reason"] = reason
+    if message:
+        condition["message"] = message
+    # The API server would add ``lastProbeTime`` last. The same key order makes stored and written bytes equal.
+    condition["lastProbeTime"] = None
+    return condition
+
+
+def _initialized_condition(pod: Pod, observed: ObservedPod, phase: str) -> ConditionState:
+    if not pod.spec.init_containers:
+        return TRUE
+    if phase == "Succeeded":
+        return "True", "PodCompleted", ""
+    if is_initialized(pod, observed):
+        return TRUE
+    waiting = [
+        container.name for container in pod.spec.init_containers if not _is_init_container_done(container, observed)
+    ]
+    return "False", "ContainersNotInitialized", f"containers with incomplete status: [{' '.join(waiting)}]"
+
+
+def _is_init_container_done(container: Container, observed: ObservedPod) -> bool:
+    if is_sidecar(container):
+        return observed.has_started(container)
+    status = observed.containers.get(container.name)
+    return status is not None and status.state is RunState.EXITED and status.exit_code == 0
+
+
+def _containers_ready_condition(pod: Pod, observed: ObservedPod, phase: str) -> ConditionState:
+    if phase == "Succeeded":
+        return "False", "PodCompleted", ""
+    if phase == "Failed":
+        return "False", "PodFailed", ""
+    unready = [container.name for container in pod.spec.containers if not observed.is_ready(container)]
+    if pod.spec.init_containers:
+        unready += [
+            container.name
+            for container in pod.spec.init_containers
+            if is_sidecar(container) and not observed.is_ready(container)
+        ]
+    if unready:
+        return "False", "ContainersNotReady", f"containers with unready status: [{' '.join(unready)}]"
+    return TRUE
+
+
+def _ready_condition(pod: Pod, before: dict[str, Object], containers: ConditionState) -> ConditionState:
+    if containers[0] != "True" or not pod.spec.readiness_gates:
+        return containers
+    messages = []
+    for gate in pod.spec.readiness_gates:
+        condition = before.get(gate.condition_type)
+        if condition is None:
+            messages.append(f'corresponding condition of pod readiness gate "{gate.condition_type}" does not exist.')
+        elif condition.get("status") != "True":
+            messages.append(
+                f'the status of pod readiness gate "{gate.condition_type}" is not "True", but {condition.get("status")}'
+            )
+    return ("False", "ReadinessGatesNotReady", ", ".join(messages)) if messages else TRUE

@@ -1,0 +1,151 @@
+"""The status of one container: its current state (waiting, running or terminated) and its last one. Pure."""
+
+from __future__ import annotations
+
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.timestamps import rfc3339
+from orchestrator.kubelet.pods.backoff import format_go_duration
+from orchestrator.kubelet.pods.observed import ContainerState, ObservedPod
+from orchestrator.kubelet.pods.pod import Container, Pod
+from orchestrator.kubelet.pods.resize import resources_to_api, without_inherited_limits
+from orchestrator.kubelet.pods.restart import next_restart_time, should_restart
+from orchestrator.kubelet.runtime.runtime import RunState
+from orchestrator.kubelet.runtime.runtime import RuntimeContainer as Seen
+
+LOST_EXIT_CODE = 137
+"""The exit code that is reported for a container whose exit was not observed."""
+PULL_ERROR_SECONDS = 2.0
+"""A failed pull shows ErrImagePull for this long, then ImagePullBackOff."""
+
+
+def container_status(
+    pod: Pod, container: Container, observed: ObservedPod, now: float, *, runtime: str, waiting: str, init: bool = False
+) -> Object:
+    """Build the API status of one container.
+
+    ``waiting`` is the reason for a container without a failure: ContainerCreating or PodInitializing.
+    """
+    current = observed.containers.get(container.name)
+    if current is None:
+        local_state, before = observed.memory.get(container.name), pod.known_status(container.name)
+        return {
+            "name": container.name,
+            "state": {"waiting": _waiting_state(local_state, now, waiting)},
+            "lastState": _lost_container_state(before) if before else {},
+            "ready": False,
+            "restartCount": before.get("restartCount", 0),
+            "image": container.image,
+            "imageID": "",
+            "started": False,
+        }
+    former = observed.former.get(container.name)
+    state, last = _current_and_last_state(
+        pod, container, observed, current, now, runtime=runtime, waiting=waiting, init=init
+    )
+    if not last and former is not None:
+        last = {"terminated": terminated_state(former, runtime)}
+    resize = observed.resize
+    actuated = allocated = container.resources
+    if resize is not None:
+        allocated = without_inherited_limits(container, resize.allocated.get(container.name))
+        actuated = (
+            without_inherited_limits(container, resize.actuated.get(container.name))
+            if current.state is RunState.RUNNING
+            else allocated
+        )
+    started = observed.has_started(container)
+    runs_to_completion = init and container.restart_policy != "Always"
+    ready = (
+        current.state is RunState.EXITED and current.exit_code == 0
+        if runs_to_completion
+        else started and observed.passes_readiness(container)
+    )
+    status: Object = {
+        "name": container.name,
+        "state": state,
+        "lastState": last,
+        "ready": ready,
+        "restartCount": current.attempt,
+        "image": container.image,
+        "imageID": current.image_id,
+        "containerID": f"{runtime}://{current.id}",
+        "started": started,
+        "resources": resources_to_api(actuated),
+    }
+    if allocated is not None and allocated.requests:
+        status["allocatedResources"] = allocated.requests
+    return status
+
+
+def _lost_container_state(before: Object) -> Object:
+    """The last state of a container that the runtime no longer has, such as after a reboot."""
+    state: Object = before.get("state") or {}
+    if "running" not in state:
+        return {"terminated": state["terminated"]} if "terminated" in state else before.get("lastState") or {}
+    text = "The container could not be located when the pod was started again.  The container used to be Running"
+    ended = {"exitCode": LOST_EXIT_CODE, "reason": "ContainerStatusUnknown", "message": text, "startedAt": None}
+    return {"terminated": {**ended, "finishedAt": None}}
+
+
+def _current_and_last_state(
+    pod: Pod,
+    container: Container,
+    observed: ObservedPod,
+    current: Seen,
+    now: float,
+    *,
+    runtime: str,
+    waiting: str,
+    init: bool,
+) -> tuple[Object, Object]:
+    """State and last state. A container that will be restarted is waiting; its exit is the last state."""
+    local_state = observed.memory.get(container.name)
+    if current.state is RunState.RUNNING:
+        if local_state is not None and local_state.post_start:
+            return {"waiting": {"reason": waiting}}, {}
+        return {"running": {"startedAt": rfc3339(current.started_at)}}, {}
+    if current.state is RunState.CREATED:
+        return {"waiting": _waiting_state(local_state, now, waiting)}, {}
+    end = {"terminated": terminated_state(current, runtime)}
+    if observed.terminating_since is not None or observed.verdict is not None:
+        return end, {}
+    if local_state is not None and local_state.failure is not None:
+        return {"waiting": _waiting_state(local_state, now, waiting)}, end
+    if not should_restart(pod, container, current.exit_code, init=init) or now >= next_restart_time(
+        local_state, current
+    ):
+        return end, {}
+    seconds = local_state.backoff.seconds if local_state is not None else 0.0
+    message = (
+        f"back-off {format_go_duration(seconds)} restarting failed container={container.name} "
+        f"pod={pod.metadata.name}_{pod.metadata.namespace}({pod.uid})"
+    )
+    return {"waiting": {"reason": "CrashLoopBackOff", "message": message}}, end
+
+
+def _waiting_state(local_state: ContainerState | None, now: float, reason: str) -> Object:
+    failure = None if local_state is None else local_state.failure
+    if failure is None:
+        return {"reason": reason}
+    if failure.backoff_reason and now >= failure.at + PULL_ERROR_SECONDS:
+        return {"reason": failure.backoff_reason, "message": f"Back-off pulling image: {failure.message}"}
+    return {"reason": failure.reason, "message": failure.message}
+
+
+def termination_reason(ended: Seen) -> str:
+    return ended.reason or ("Completed" if ended.exit_code == 0 else "Error")
+
+
+def terminated_state(ended: Seen, runtime: str) -> Object:
+    state: Object = {
+        "exitCode": ended.exit_code,
+        "reason": termination_reason(ended),
+        "startedAt": rfc3339(ended.started_at),
+        "finishedAt": rfc3339(ended.finished_at),
+        "containerID": f"{runtime}://{ended.id}",
+    }
+    if ended.signal:
+        state["signal"] = ended.signal
+    if ended.message:
+        state["message"] = ended.message
+    return state

@@ -1,0 +1,103 @@
+"""The phase of a pod, and whether it has ended. Pure.
+
+Pending: an init container has not finished or a main container has not started yet. Running: a container runs or will
+be restarted. Succeeded or Failed: all containers have ended for good.
+"""
+
+from __future__ import annotations
+
+from orchestrator.kubelet.pods.observed import ObservedPod
+from orchestrator.kubelet.pods.pod import Pod, is_sidecar
+from orchestrator.kubelet.pods.restart import should_restart
+from orchestrator.kubelet.runtime.runtime import RunState
+
+TERMINAL_PHASES = ("Succeeded", "Failed")
+
+
+def is_terminal(pod: Pod) -> bool:
+    """Whether the API server has a final phase for the pod. A final phase never changes."""
+    return pod.status.get("phase") in TERMINAL_PHASES
+
+
+def has_init_failed(pod: Pod, observed: ObservedPod) -> bool:
+    """Whether an init container failed and will not be restarted."""
+    for container in pod.init_containers():
+        current = observed.containers.get(container.name)
+        code = current.exit_code if current is not None and current.state is RunState.EXITED else 0
+        if code and not should_restart(pod, container, code, init=True):
+            return True
+    return False
+
+
+def have_main_containers_ended(pod: Pod, observed: ObservedPod) -> bool:
+    """Whether all main containers have ended and none will be restarted."""
+    for container in pod.spec.containers:
+        current = observed.containers.get(container.name)
+        if current is None or current.state is not RunState.EXITED:
+            return False
+        if should_restart(pod, container, current.exit_code, init=False):
+            return False
+    return True
+
+
+def has_ended(pod: Pod, observed: ObservedPod) -> bool:
+    """Whether no container except sidecars will run any more."""
+    if not observed.containers:
+        return False
+    return have_main_containers_ended(pod, observed) or (bool(pod.init_containers()) and has_init_failed(pod, observed))
+
+
+def is_initialized(pod: Pod, observed: ObservedPod) -> bool:
+    """Whether all init containers succeeded and all sidecars started, or a main container exists already."""
+    if not pod.spec.init_containers:
+        return True
+    if any(main_container.name in observed.containers for main_container in pod.spec.containers):
+        return True
+    for container in pod.spec.init_containers:
+        if is_sidecar(container):
+            if not observed.has_started(container):
+                return False
+            continue
+        current = observed.containers.get(container.name)
+        if current is None or current.state is not RunState.EXITED or current.exit_code != 0:
+            return False
+    return True
+
+
+def compute_phase(pod: Pod, observed: ObservedPod) -> str:
+    """The phase that follows from the containers, unless the kubelet itself ended the pod."""
+    if is_terminal(pod):
+        return str(pod.status["phase"])
+    alive = any(runtime_container.state is RunState.RUNNING for runtime_container in observed.containers.values())
+    if observed.verdict is not None:
+        return "Running" if alive and pod.status.get("phase") == "Running" else "Failed"
+    if has_ended(pod, observed):
+        if alive:
+            return "Running"
+        return "Failed" if has_init_failed(pod, observed) or _has_failed_container(pod, observed) else "Succeeded"
+    if observed.terminating_since is not None and pod.deleting:
+        return _phase_of_deleted(pod, observed, alive=alive)
+    if not is_initialized(pod, observed):
+        return "Pending"
+    for container in pod.spec.containers:
+        current = observed.containers.get(container.name)
+        if current is None and pod.known_status(container.name):
+            continue  # The container ran before and is started again, such as after a reboot.
+        if current is None or (current.state is RunState.CREATED and current.attempt == 0):
+            return "Pending"
+    return "Running"
+
+
+def _phase_of_deleted(pod: Pod, observed: ObservedPod, *, alive: bool) -> str:
+    """A deleted pod restarts no container, so its exit codes decide the phase once all have ended."""
+    mains = [observed.containers.get(container.name) for container in pod.spec.containers]
+    if alive or not all(mains):
+        return str(pod.status.get("phase") or "Pending")
+    return "Failed" if _has_failed_container(pod, observed) else "Succeeded"
+
+
+def _has_failed_container(pod: Pod, observed: ObservedPod) -> bool:
+    return any(
+        (current := observed.containers.get(container.name)) is not None and current.exit_code != 0
+        for container in pod.spec.containers
+    )

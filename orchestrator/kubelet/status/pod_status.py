@@ -1,0 +1,105 @@
+"""Computes the status of a pod from its observed state. Pure."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.timestamps import rfc3339
+from orchestrator.kubelet.pods.observed import ObservedPod
+from orchestrator.kubelet.pods.pod import Container, Pod
+from orchestrator.kubelet.pods.qos import qos_class
+from orchestrator.kubelet.pods.resize import pod_level_status
+from orchestrator.kubelet.status.conditions import pod_conditions
+from orchestrator.kubelet.status.container_status import container_status
+from orchestrator.kubelet.status.phase import compute_phase, is_initialized
+
+FOREIGN_STATUS_FIELDS = (
+    "nominatedNodeName",
+    "resourceClaimStatuses",
+    "resize",
+    "extendedResourceClaimStatus",
+    "allocatedResources",
+)
+"""Status fields that other components write. They are kept unchanged."""
+
+
+class HostInfo(msgspec.Struct, frozen=True):
+    """The information about the node that appears in the status of its pods."""
+
+    ip: str
+    runtime: str
+    ipv6: str = ""
+    """The IPv6 address of a dual-stack node. If it is empty, pods have no IPv6 address either."""
+
+
+def pod_status(pod: Pod, observed: ObservedPod, host: HostInfo, now: float) -> Object:
+    """The complete status. Timestamps change only with what they describe, so an unchanged pod needs no write."""
+    phase = compute_phase(pod, observed)
+    status: Object = {"observedGeneration": pod.metadata.generation, "phase": phase}
+    status["conditions"] = pod_conditions(pod, observed, phase, now)
+    _add_reason_and_message(status, pod, observed, phase)
+    status["hostIP"] = host.ip
+    status["hostIPs"] = [{"ip": host.ip}]
+    ip = _pod_ip(pod, observed, host)
+    if ip:
+        status["podIP"] = ip
+        status["podIPs"] = [{"ip": ip}]
+    if host.ipv6:
+        _add_ipv6(status, pod, observed, host)
+    status["startTime"] = pod.status.get("startTime") or rfc3339(observed.start_time)
+    status["qosClass"] = qos_class(pod)
+    # A pod that failed before its start has no containers. kubectl would show them as waiting in place of its reason.
+    if phase != "Failed" or observed.containers or "containerStatuses" in pod.status:
+        _add_container_statuses(status, pod, observed, now, host.runtime)
+    for field in FOREIGN_STATUS_FIELDS:
+        if field in pod.status:
+            status[field] = pod.status[field]
+    if pod.spec.resources is not None:
+        status |= pod_level_status(pod.spec, observed.resize)
+    return status
+
+
+def _pod_ip(pod: Pod, observed: ObservedPod, host: HostInfo) -> str:
+    if pod.spec.host_network:
+        return host.ip
+    if observed.sandbox is not None and observed.sandbox.ip:
+        return observed.sandbox.ip
+    return str(pod.status.get("podIP") or "")
+
+
+def _add_ipv6(status: Object, pod: Pod, observed: ObservedPod, host: HostInfo) -> None:
+    status["hostIPs"] = [{"ip": host.ip}, {"ip": host.ipv6}]
+    pod_ipv6 = host.ipv6 if pod.spec.host_network else observed.sandbox.ipv6 if observed.sandbox is not None else ""
+    if pod_ipv6:
+        status["podIPs"] = [*status["podIPs"], {"ip": pod_ipv6}]
+    elif (observed.sandbox is None or not observed.sandbox.ip) and pod.status.get("podIPs"):
+        status["podIPs"] = pod.status["podIPs"]  # it has ended
+
+
+def _add_reason_and_message(status: Object, pod: Pod, observed: ObservedPod, phase: str) -> None:
+    verdict = observed.verdict
+    if verdict is not None and phase == "Failed":
+        status["reason"], status["message"] = verdict.reason, verdict.message
+        return
+    for field in ("reason", "message"):
+        if pod.status.get(field) and phase in ("Failed", "Succeeded"):
+            status[field] = pod.status[field]
+
+
+def _add_container_statuses(status: Object, pod: Pod, observed: ObservedPod, now: float, runtime: str) -> None:
+    waiting = "ContainerCreating" if is_initialized(pod, observed) else "PodInitializing"
+
+    def build_statuses(containers: list[Container], **options: Any) -> list[Object]:
+        return [
+            container_status(pod, container, observed, now, runtime=runtime, waiting=waiting, **options)
+            for container in containers
+        ]
+
+    if pod.spec.init_containers:
+        status["initContainerStatuses"] = build_statuses(pod.spec.init_containers, init=True)
+    status["containerStatuses"] = build_statuses(pod.spec.containers)
+    if pod.spec.ephemeral_containers:
+        status["ephemeralContainerStatuses"] = build_statuses(pod.spec.ephemeral_containers)

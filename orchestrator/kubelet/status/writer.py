@@ -1,0 +1,178 @@
+"""Writes pod statuses to the API server. All pending writes go out as one batch, one batch at a time."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Coroutine
+from typing import Any
+
+from actors import Clock
+from actors.log import Log
+from orchestrator.apimachinery.encoded import Object, decode_part, encode_part
+from orchestrator.client.client import Client, decode_status
+from orchestrator.client.errors import TransportError
+from orchestrator.client.kinds import PODS
+from orchestrator.client.protocol import MAX_BATCH_REQUESTS, Cause, PatchType, Request, Response, ResponseDetail, Verb
+from orchestrator.client.requests import attach_cause
+from orchestrator.kubelet.pods.state import PodState, StatusUpdate
+from orchestrator.kubelet.status.pod_status import HostInfo, pod_status
+
+RETRY_SECONDS = 0.5
+"""The delay before a batch that got no response is sent again."""
+REFUSED_SECONDS = 5.0
+"""The delay before a write that the server refused is tried again."""
+MAX_RECORDS_PER_BATCH = MAX_BATCH_REQUESTS // 2
+"""The most pods in one batch. Each takes at most two writes: its last status and its deletion."""
+
+log = Log(name="orchestrator.kubelet")
+
+
+class _PendingWrite:
+    """A write of a pod that was requested and is not answered yet."""
+
+    __slots__ = ("part", "record", "revision")
+
+    def __init__(self, record: PodState, part: bytes | None) -> None:
+        self.record = record
+        self.part = part
+        """The status that is written; None if the write deletes the pod."""
+        self.revision = record.revision
+
+
+class StatusWriter:
+    """Owns the set of pods whose status may differ from what was written: bounded by the pods of the node."""
+
+    __slots__ = ("_client", "_clock", "_dirty", "_flushing", "_forget", "_host", "_spawn", "_store_static")
+
+    def __init__(
+        self,
+        client: Client,
+        host: HostInfo,
+        clock: Clock,
+        *,
+        spawn: Callable[[Coroutine[Any, Any, None], str], object],
+        forget: Callable[[PodState], None],
+        store_static: Callable[[PodState], None],
+    ) -> None:
+        """Create the writer. ``store_static`` stores the status of a static pod locally, because that must not wait for
+        the API server."""
+        self._store_static = store_static
+        self._client = client
+        self._host = host
+        self._clock = clock
+        self._spawn = spawn
+        self._forget = forget
+        self._dirty: dict[str, PodState] = {}
+        self._flushing = False
+
+    def mark_dirty(self, record: PodState) -> None:
+        """This pod's status may have changed, or the pod is to be deleted."""
+        if record.static:
+            self._store_static(record)
+        else:
+            self._dirty[record.uid] = record
+
+    def flush_soon(self) -> None:
+        """Begin to write the pending statuses. If a batch is already being written, they go with the next one."""
+        if self._dirty and not self._flushing:
+            self._flushing = True
+            self._spawn(self._flush_all(), "status writer")
+
+    async def _flush_all(self) -> None:
+        try:
+            while self._dirty:
+                await self._flush_batch()
+        finally:
+            self._flushing = False
+
+    async def _flush_batch(self) -> None:
+        now = self._clock.time()
+        requests: list[Request] = []
+        writes: list[_PendingWrite] = []
+        for uid in list(self._dirty)[:MAX_RECORDS_PER_BATCH]:
+            self._collect_writes(self._dirty.pop(uid), now, requests, writes)
+        if not requests:
+            return
+        try:
+            responses = await self._client.batch(requests)
+        except TransportError as failure:
+            log.warning("statuses were not written", reason=str(failure), writes=len(writes))
+            for write in writes:
+                write.record.status_in_flight = None
+                self.mark_dirty(write.record)
+            await self._clock.sleep(RETRY_SECONDS)
+            return
+        for write, response in zip(writes, responses, strict=True):
+            self._handle_response(write, response)
+
+    def _collect_writes(
+        self, record: PodState, now: float, requests: list[Request], writes: list[_PendingWrite]
+    ) -> None:
+        if record.finished:
+            if record.observed.gone:
+                self._forget(record)
+                return
+            update = (
+                record.build_status_update(decode_part(record.final_status))
+                if record.final_status is not None
+                else None
+            )
+            if update is not None:
+                requests.append(status_request(record, update))
+                writes.append(_PendingWrite(record, update.status))
+            requests.append(attach_cause(record.build_delete_request(), record.title, record.revision))
+            writes.append(_PendingWrite(record, None))
+            return
+        if record.observed.gone or record.observed.stop_by is not None:
+            return
+        pod = record.pod()
+        if pod.status.get("phase") in ("Succeeded", "Failed") and not record.observed.containers:
+            record.drop_decoded_view()  # the pod has ended and its containers are removed: its last status is final
+            return
+        status: Object = pod_status(pod, record.observed, self._host, now)
+        update = record.build_status_update(status)
+        if update is not None:
+            record.status_in_flight = update.status
+            requests.append(status_request(record, update))
+            writes.append(_PendingWrite(record, update.status))
+        record.drop_decoded_view()
+
+    def _handle_response(self, write: _PendingWrite, response: Response) -> None:
+        record = write.record
+        if write.part is None:
+            self._handle_delete_response(record, response)
+            return
+        record.status_in_flight = None
+        if response.code < 400:
+            record.record_status_write(write.part, response.revision)
+        elif response.code == 409:
+            if record.revision > write.revision:
+                self.mark_dirty(
+                    record
+                )  # The newer object has arrived already. Otherwise its watch event marks the pod.
+            record.conflicted = True
+        elif response.code != 404:
+            self._log_and_retry_later(record, response)
+
+    def _handle_delete_response(self, record: PodState, response: Response) -> None:
+        if response.code in (404, 409):
+            self._forget(record)  # the pod was deleted, and perhaps replaced by one of the same name
+        elif response.code >= 400:
+            self._log_and_retry_later(record, response)
+
+    def _log_and_retry_later(self, record: PodState, response: Response) -> None:
+        message = decode_status(response).get("message", "")
+        log.warning("a write was refused", pod=record.title, code=response.code, reason=message)
+        self._clock.call_later(REFUSED_SECONDS, lambda: self._retry_write(record))
+
+    def _retry_write(self, record: PodState) -> None:
+        self.mark_dirty(record)
+        self.flush_soon()
+
+
+def status_request(record: PodState, update: StatusUpdate) -> Request:
+    """A patch with uid and resourceVersion as preconditions."""
+    metadata = {"uid": record.uid, "resourceVersion": str(record.revision)}
+    body = encode_part({"metadata": metadata, "status": update.patch})
+    target = PODS.target(record.namespace, record.name, "status")
+    cause = Cause(record.title, record.revision)
+    return Request(Verb.PATCH, target, body, PatchType.MERGE, want=ResponseDetail.REVISION, cause=cause)

@@ -1,0 +1,124 @@
+"""Opens logs, exec, attach and port-forward sessions on a node. Users see the messages of its errors."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from typing import Any, Protocol, runtime_checkable
+
+from actors import Context, Refused, temporary
+from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, OpenPort, SessionOpened
+from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.runtime import LogOptions, RunState, Runtime, RuntimeContainer
+from orchestrator.kubelet.status.phase import is_terminal
+from orchestrator.kubelet.streaming.dialing import LocalhostDialer, NetworkNamespaceRuntime, connect_to_pod
+from orchestrator.kubelet.streaming.sessions import (
+    MAX_SESSIONS,
+    AttachedStream,
+    LogStream,
+    PortStream,
+    ProgramStream,
+    SessionActor,
+    SessionStream,
+)
+
+
+@runtime_checkable
+class PortForwardingRuntime(Protocol):
+    """A runtime that itself connects to the ports of its pods, because their addresses are not reachable."""
+
+    def open_port(self, pod_uid: str, port: int) -> SessionStream: ...
+
+
+OpenRequest = OpenLog | OpenExec | OpenAttach | OpenPort
+
+
+async def open_session(
+    message: OpenRequest, records: Mapping[str, PodState], runtime: Runtime, context: Context, host: str
+) -> SessionOpened:
+    """Start the child actor for a session. Raises ``Refused`` with not-found, not-running or failed."""
+    record = records.get(message.pod_uid)
+    if record is None:
+        raise Refused("not-found", f"pod {message.pod_uid} is not on this node")
+    if len(context.children) >= MAX_SESSIONS:
+        raise Refused("failed", f"expected at most {MAX_SESSIONS} open sessions on this node, found as many")
+    try:
+        stream = await _open_stream(message, record, runtime, host)
+    except (RuntimeFailure, OSError) as failure:
+        raise Refused("failed", str(failure)) from failure
+    session = await context.spawn(SessionActor, stream, message.subscriber, restart=temporary)
+    return SessionOpened(session)
+
+
+async def _open_stream(message: OpenRequest, record: PodState, runtime: Runtime, host: str) -> Any:
+    match message:
+        case OpenLog():
+            return LogStream(runtime.logs(_find_log_container(message, record).id, _log_options(message)))
+        case OpenExec():
+            running = _require_running_container(record, message.container)
+            session = await runtime.open_exec(running.id, message.command, tty=message.tty, stdin=message.stdin)
+            return ProgramStream(session, stdout=message.stdout, stderr=message.stderr)
+        case OpenAttach():
+            session = await runtime.attach(
+                _require_running_container(record, message.container).id, stdin=message.stdin
+            )
+            return AttachedStream(session, stdout=message.stdout, stderr=message.stderr)
+        case OpenPort() if isinstance(runtime, PortForwardingRuntime):
+            return runtime.open_port(message.pod_uid, message.port)
+        case OpenPort():
+            sandbox = record.observed.sandbox
+            ip = sandbox.ip if sandbox is not None and sandbox.ip else host
+            pid = await runtime.network_pid(message.pod_uid) if isinstance(runtime, NetworkNamespaceRuntime) else None
+            try:
+                return PortStream(*await connect_to_pod(ip, message.port, pid))
+            except ConnectionRefusedError:
+                if not isinstance(runtime, LocalhostDialer) or os.geteuid() == 0:
+                    raise
+            session = await runtime.open_localhost(message.pod_uid, message.port)
+            return ProgramStream(session, stdout=True, stderr=False)
+
+
+def _find_log_container(message: OpenLog, record: PodState) -> RuntimeContainer:
+    name, observed = message.container, record.observed
+    container = observed.former.get(name) if message.previous else observed.containers.get(name)
+    if container is not None and container.started_at:
+        return container
+    if message.previous:
+        text = f'previous terminated container "{name}" in pod "{record.name}" not found'
+        raise Refused("not-running", text)
+    if record.pod().container(name) is None:
+        raise Refused("not-found", f"container {name} is not valid for pod {record.name}")
+    if is_terminal(record.pod()):
+        text = f'container "{name}" in pod "{record.name}" is terminated, and the node has no log of it'
+        raise Refused("not-running", text)
+    raise Refused(
+        "not-running", f'container "{name}" in pod "{record.name}" is waiting to start: {_waiting_reason(record, name)}'
+    )
+
+
+def _waiting_reason(record: PodState, name: str) -> str:
+    local_state = record.observed.memory.get(name)
+    if local_state is not None and local_state.failure is not None:
+        return f"trying and failing to pull image ({local_state.failure.reason})"
+    return "ContainerCreating"
+
+
+def _require_running_container(record: PodState, name: str) -> RuntimeContainer:
+    container = record.observed.containers.get(name)
+    if container is None:
+        raise Refused("not-found", f"container not found ({name})")
+    if container.state is not RunState.RUNNING:
+        raise Refused("not-running", f"container {name} is not running")
+    return container
+
+
+def _log_options(message: OpenLog) -> LogOptions:
+    return LogOptions(
+        follow=message.follow,
+        timestamps=message.timestamps,
+        tail_lines=message.tail_lines,
+        limit_bytes=message.limit_bytes,
+        since=message.since,
+        stream=message.stream,
+    )

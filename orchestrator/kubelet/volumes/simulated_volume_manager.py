@@ -1,0 +1,121 @@
+"""The ``VolumeManager`` of simulated nodes. They have no files, but check that what a pod refers to exists."""
+
+from __future__ import annotations
+
+import msgspec
+
+from actors import Clock
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.client import Client
+from orchestrator.kubelet.container_config.environment import (
+    build_environment,
+    expand_references,
+    find_container,
+    referenced_objects,
+)
+from orchestrator.kubelet.node.objects import NodeConfig, pod_placement
+from orchestrator.kubelet.pods.pod import Pod, SecurityContext
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.image_user import check_user
+from orchestrator.kubelet.runtime.runtime import ContainerConfig, MachineInfo, Sandbox
+from orchestrator.kubelet.volumes.payload import build_source_payload
+from orchestrator.kubelet.volumes.sources import VolumeSources
+from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager
+from orchestrator.kubelet.volumes.volumes import mount_failure
+
+TOKEN_VOLUME = "kube-api-access-"
+"""The prefix of the volume that admission adds to every pod. It is not checked, because that would cost each simulated
+pod a read."""
+
+NO_SECURITY = SecurityContext()
+
+replace = msgspec.structs.replace
+
+
+class SimulatedVolumeManager(MinimalVolumeManager):
+    """The volume manager of one simulated node. It reads other objects only for pods that refer to some."""
+
+    __slots__ = ("_client", "_clock", "_config", "_machine", "_sources")
+
+    def __init__(self, client: Client, config: NodeConfig, machine: MachineInfo, clock: Clock) -> None:
+        self._client = client
+        self._config = config
+        self._machine = machine
+        self._clock = clock
+        self._sources: VolumeSources | None = None
+
+    def _get_sources(self) -> VolumeSources:
+        if self._sources is None:
+            self._sources = VolumeSources(self._client, self._clock)
+        return self._sources
+
+    def needs_object(self, pod: Pod) -> bool:
+        # This is called several times for each pod, so it avoids the overhead of generators.
+        for volume in pod.spec.volumes or ():
+            if not volume.name.startswith(TOKEN_VOLUME):
+                return True
+        for container in pod.every_container():
+            if container.env_from:
+                return True
+            for variable in container.env or ():
+                if variable.value_from is not None or "$" in variable.value:
+                    return True
+            if container.command and "$" in "".join(container.command):
+                return True
+            if container.args and "$" in "".join(container.args):
+                return True
+        return False
+
+    def expire_cache(self) -> None:
+        if self._sources is not None:
+            self._sources.invalidate_cache()
+
+    async def prepare_volumes(self, pod: Pod, obj: Object) -> None:
+        for volume in obj["spec"].get("volumes") or () if obj else ():
+            if volume["name"].startswith(TOKEN_VOLUME):
+                continue
+            try:
+                await self._check_volume_source(pod, volume)
+            except RuntimeFailure as failure:
+                raise mount_failure(volume["name"], failure) from failure
+
+    async def _check_volume_source(self, pod: Pod, volume: Object) -> None:
+        """Raise ``RuntimeFailure`` if the ConfigMap, Secret, key or claim behind a volume is missing."""
+        if "persistentVolumeClaim" in volume or "ephemeral" in volume:
+            await self._get_sources().get_bound_volume_name(pod, volume)
+            return
+        placement = pod_placement(self._config, self._machine, pod)
+        for source in (volume.get("projected") or {}).get("sources") or (volume,):
+            if "configMap" in source or "secret" in source:
+                await build_source_payload(pod, source, 0, placement, self._get_sources())
+
+    async def build_container_config(
+        self, pod: Pod, obj: Object, name: str, *, attempt: int, image_id: str, sandbox: Sandbox | None
+    ) -> ContainerConfig:
+        bare = await super().build_container_config(pod, obj, name, attempt=attempt, image_id=image_id, sandbox=sandbox)
+        container_spec = pod.container(name)
+        if container_spec is not None and (
+            container_spec.security_context or (pod.spec.security_context or NO_SECURITY).run_as_non_root
+        ):
+            _check_user(name, container_spec.security_context or NO_SECURITY, pod.spec.security_context or NO_SECURITY)
+        if not obj:
+            return bare
+        container = find_container(obj["spec"], name)
+        objects = await self._get_sources().get_referenced_objects(
+            pod.metadata.namespace, referenced_objects(container)
+        )
+        placement = pod_placement(self._config, self._machine, pod, sandbox)
+        env = build_environment(pod, container, objects, [], placement)
+        command, args = (
+            tuple(expand_references(argument, env) for argument in arguments) for arguments in (bare.command, bare.args)
+        )
+        return replace(bare, env=tuple(env.items()), command=command, args=args)
+
+
+def _check_user(name: str, own: SecurityContext, shared: SecurityContext) -> None:
+    """Check ``runAsUser`` against ``runAsNonRoot``.
+
+    The container's settings override the pod's. A simulated image has no user of its own.
+    """
+    non_root = shared.run_as_non_root if own.run_as_non_root is None else own.run_as_non_root
+    check_user(shared.run_as_user if own.run_as_user is None else own.run_as_user, name, non_root=bool(non_root))

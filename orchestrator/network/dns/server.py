@@ -1,0 +1,264 @@
+"""The DNS actor: maintains the zone from informers and answers over UDP and TCP.
+
+All its state can be listed again after a restart. Names in the cluster are answered at once from memory; forwarded
+queries run in tasks of their own, limited by ``upstream.MAX_IN_FLIGHT``.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from collections.abc import Iterable, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any, assert_never, cast
+
+import msgspec
+from dnslib import RCODE, DNSError, DNSRecord
+
+from actors import Actor, Ask, Exit, Tell
+from orchestrator.client.cache import Cache
+from orchestrator.client.informers import Informers
+from orchestrator.client.kinds import ENDPOINTSLICES, SERVICES
+from orchestrator.client.messages import Enqueue
+from orchestrator.client.view import View
+from orchestrator.network.dns.aliases import follow_cnames, unresolved_cname
+from orchestrator.network.dns.resolver import pack_for_udp, resolve_query
+from orchestrator.network.dns.upstream import UpstreamResolver
+from orchestrator.network.dns.zone import SERVICE_LABEL, Zone, parse_endpoints, parse_service
+
+if TYPE_CHECKING:
+    from orchestrator.network.routes.sockets import ContainerSockets
+
+MAX_TCP_CONNECTIONS = 128
+TCP_IDLE_SECONDS = 10.0
+RETRY_SECONDS = 5.0
+"""Delay between attempts to listen on an address that is in use."""
+
+
+class DnsStatistics(msgspec.Struct, frozen=True):
+    address: str
+    port: int
+    questions: int
+    forwarded: int
+    failed: int
+
+
+class DnsStatus(Ask[DnsStatistics], wire_name="orchestrator.dns.server.DnsStatus"):
+    """Ask for the statistics and the address of the server."""
+
+
+class Listen(Tell, wire_name="orchestrator.dns.server.Listen"):
+    """Try again to open the sockets."""
+
+
+class Reopen(Tell, wire_name="orchestrator.dns.server.Reopen"):
+    """The network container has started: open new sockets, because those in the previous container receive nothing."""
+
+
+class DnsServer(Actor):
+    """The actor that serves cluster DNS over UDP and TCP.
+
+    ``port`` 0 chooses a free port. ``upstream`` lists the name servers for names outside ``domain``. With ``sockets``,
+    ``host`` is an address of the network container.
+    """
+
+    def __init__(
+        self,
+        informers: Informers,
+        *,
+        domain: str,
+        host: str,
+        port: int = 53,
+        upstream: Sequence[str] = (),
+        sockets: ContainerSockets | None = None,
+    ) -> None:
+        self._sockets = sockets
+        self._informers = informers
+        self._domain = domain
+        self._host = host
+        self._port = port
+        self._upstream = UpstreamResolver(upstream)
+        self._zone = Zone()
+        self._questions = self._forwarded = self._failed = 0
+        self._connections = 0
+        self._udp: asyncio.DatagramTransport | None = None
+        self._tcp: asyncio.Server | None = None
+        self._listen_failed = False
+
+    async def start(self) -> None:
+        self._services = await self._informers.subscribe(SERVICES, self.context.ref, _changed_keys)
+        self._slices = await self._informers.subscribe(ENDPOINTSLICES, self.context.ref, _changed_keys)
+        if self._sockets is None:
+            await self._open_sockets()
+        else:
+            self.context.task(
+                self._sockets.watch_restarts(lambda: self.context.send_after(0, Reopen())), "network container"
+            )
+
+    async def _open_sockets(self) -> None:
+        """Open both sockets. If the address is in use, log it once and retry."""
+        try:
+            if self._udp is None:
+                bind_options = await self._container_socket_option(socket.SOCK_DGRAM) or {
+                    "local_addr": (self._host, self._port)
+                }
+                self._udp, _ = await asyncio.get_running_loop().create_datagram_endpoint(
+                    lambda: _UdpServerProtocol(self), **bind_options
+                )
+                self._port = self._udp.get_extra_info("sockname")[1]
+            if self._tcp is None:
+                bind_options = await self._container_socket_option(socket.SOCK_STREAM) or {
+                    "host": self._host,
+                    "port": self._port,
+                }
+                self._tcp = await asyncio.start_server(self._handle_tcp_connection, **bind_options)
+        except OSError as error:
+            if not self._listen_failed:
+                self.context.log.warning("DNS cannot listen", address=f"{self._host}:{self._port}", reason=str(error))
+            self._listen_failed = True
+            self.context.send_after(RETRY_SECONDS, Listen())
+        else:
+            self._listen_failed = False
+
+    async def _container_socket_option(self, kind: socket.SocketKind) -> dict[str, Any]:
+        """The ``sock`` keyword argument with a socket in the network container; empty if there is no such container."""
+        return {} if self._sockets is None else {"sock": await self._sockets.bind(self._host, self._port, kind)}
+
+    async def stop(self, exit: Exit) -> None:
+        self._close_sockets()
+
+    def _close_sockets(self) -> None:
+        if self._udp is not None:
+            self._udp.close()
+        if self._tcp is not None:
+            self._tcp.close()
+        self._udp = self._tcp = None
+
+    async def receive(self, message: Enqueue | Listen | Reopen | DnsStatus) -> Any:
+        match message:
+            case Enqueue(kind=SERVICES.label):
+                self._update_services(self._services, message.keys)
+            case Enqueue():
+                self._update_slices(self._slices, message.keys)
+            case Listen():
+                await self._open_sockets()
+            case Reopen():
+                self._close_sockets()
+                await self._open_sockets()
+            case DnsStatus():
+                return DnsStatistics(self._host, self._port, self._questions, self._forwarded, self._failed)
+            case _:
+                assert_never(message)
+        return None
+
+    def _update_services(self, cache: Cache, keys: Iterable[str]) -> None:
+        for key in keys:
+            view = cache.get_key(key)
+            namespace, _, name = key.partition("/")
+            if view is None:
+                self._zone.drop_service(namespace, name)
+            else:
+                self._zone.put_service(parse_service(namespace, name, view.spec))
+
+    def _update_slices(self, cache: Cache, keys: Iterable[str]) -> None:
+        for key in keys:
+            view = cache.get_key(key)
+            service = view.labels.get(SERVICE_LABEL) if view is not None else None
+            if view is None or service is None:
+                self._zone.drop_slice(key)
+            else:
+                self._zone.put_slice(key, (view.namespace, service), parse_endpoints(view.rest))
+
+    # Queries
+
+    def resolve_locally(self, data: bytes) -> tuple[DNSRecord, DNSRecord | None] | None:
+        """The parsed query with its reply, which is None if it must be forwarded; None if the data is not a query."""
+        self._questions += 1
+        try:
+            query = DNSRecord.parse(data)
+            if query.header.qr or not query.questions:
+                raise DNSError("not a question")
+            return query, resolve_query(query, self._zone, self._domain)
+        except (DNSError, ValueError, IndexError):
+            self._failed += 1
+            return None
+
+    async def complete_reply(self, reply: DNSRecord) -> DNSRecord:
+        """Adds to ``reply`` the addresses of its final CNAME's target, as for an ExternalName Service."""
+        if unresolved_cname(reply):
+            await follow_cnames(reply, self._zone, self._domain, partial(self._upstream.forward_query, any_size=True))
+        return reply
+
+    async def forward_query(self, query: DNSRecord, data: bytes, *, any_size: bool) -> bytes:
+        """Forward a query and return the upstream reply, or SERVFAIL.
+
+        ``any_size``: the client accepts a reply of any size.
+        """
+        self._forwarded += 1
+        reply = await self._upstream.forward_query(data, any_size=any_size)
+        if reply is not None:
+            return reply
+        failure = query.reply(ra=1)
+        failure.header.rcode = RCODE.SERVFAIL
+        packed: bytes = failure.pack()
+        return packed
+
+    def answer_datagram(self, query: DNSRecord, reply: DNSRecord | None, data: bytes, send: Any) -> None:
+        """Send the reply, in a task of its own if another name server has to be asked."""
+
+        async def resolve_and_send() -> None:
+            if reply is None:
+                send(await self.forward_query(query, data, any_size=False))
+            else:
+                send(pack_for_udp(query, await self.complete_reply(reply)))
+
+        if reply is not None and not unresolved_cname(reply):
+            send(pack_for_udp(query, reply))
+        else:
+            self.context.task(resolve_and_send(), "upstream")
+
+    async def _handle_tcp_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """Serve a TCP connection: a sequence of queries, each preceded by its length (RFC 7766)."""
+        self._connections += 1
+        try:
+            if self._connections <= MAX_TCP_CONNECTIONS:
+                await self._answer_tcp_queries(reader, writer)
+        except (asyncio.IncompleteReadError, TimeoutError, OSError):
+            pass  # the client closed the connection or was idle for too long
+        finally:
+            self._connections -= 1
+            writer.close()
+
+    async def _answer_tcp_queries(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        while True:
+            size = await asyncio.wait_for(reader.readexactly(2), TCP_IDLE_SECONDS)
+            data = await asyncio.wait_for(reader.readexactly(int.from_bytes(size, "big")), TCP_IDLE_SECONDS)
+            resolved = self.resolve_locally(data)
+            if resolved is None:
+                return
+            query, reply = resolved
+            if reply is None:
+                packed = await self.forward_query(query, data, any_size=True)
+            else:
+                packed = (await self.complete_reply(reply)).pack()
+            writer.write(len(packed).to_bytes(2, "big") + packed)
+            await writer.drain()
+
+
+class _UdpServerProtocol(asyncio.DatagramProtocol):
+    def __init__(self, server: DnsServer) -> None:
+        self._server = server
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.DatagramTransport, transport)
+
+    def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
+        resolved = self._server.resolve_locally(data)
+        if resolved is None:
+            return
+        self._server.answer_datagram(*resolved, data, lambda packed: self._transport.sendto(packed, addr))
+
+
+def _changed_keys(old: View | None, new: View | None) -> Iterable[str]:
+    view = new or old
+    return (view.key,) if view is not None else ()

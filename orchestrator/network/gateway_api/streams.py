@@ -1,0 +1,132 @@
+"""Forwards the connections of TCPRoutes and TLSRoutes as plain byte streams."""
+
+from __future__ import annotations
+
+import asyncio
+import ssl
+from collections.abc import Callable, Sequence
+from functools import lru_cache
+
+from orchestrator.network.ingress.certificates import get_sni_host, record_sni_host
+from orchestrator.network.proxy.listening import build_listen_arguments
+from orchestrator.network.proxy.service_ports import Endpoint
+from orchestrator.network.proxy.tcp import CONNECT_SECONDS, copy_both_directions, reset_connection
+
+HELLO_SECONDS = 10.0
+"""How long a client may take to send the TLS ClientHello that names its host."""
+MAX_HELLO_BYTES = 64 * 1024
+READ_BYTES = 16 * 1024
+MAX_ATTEMPTS = 3
+
+EndpointChooser = Callable[[str], Sequence[Endpoint]]
+"""Returns the endpoints for a host, in the order to try them. The host is "" if the client names none."""
+
+
+class StreamProxyServer:
+    """The server of one port. With ``tls`` it terminates TLS; with ``passthrough`` it reads the host name from the TLS
+    ClientHello and passes the connection through."""
+
+    def __init__(self, choose: EndpointChooser, *, passthrough: bool, tls: ssl.SSLContext | None) -> None:
+        self._choose = choose
+        self._passthrough = passthrough
+        self._tls = tls
+        self._servers: list[asyncio.Server] = []
+        self._connections: set[asyncio.Task[None]] = set()
+
+    async def open(self, address: str) -> int:
+        """Listen on a free port of ``address`` too, and return the port."""
+        self._servers.append(
+            await asyncio.start_server(self._on_connection, **build_listen_arguments(address, 0), ssl=self._tls)
+        )
+        return int(self._servers[-1].sockets[0].getsockname()[1])
+
+    async def close(self) -> None:
+        for server in self._servers:
+            server.close()
+        for connection in self._connections:
+            connection.cancel()
+        await asyncio.gather(*self._connections, return_exceptions=True)
+
+    def _on_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        task = asyncio.get_running_loop().create_task(self._proxy_connection(reader, writer), name="gateway-stream")
+        self._connections.add(task)
+        task.add_done_callback(self._connections.discard)
+
+    async def _proxy_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        try:
+            hello_bytes, host = b"", get_sni_host(writer.get_extra_info("ssl_object")) or ""
+            if self._passthrough:
+                async with asyncio.timeout(HELLO_SECONDS):
+                    hello_bytes, host = await _read_hello(reader)
+            upstream = await _connect_first_reachable(self._choose(host))
+            if upstream is None:
+                reset_connection(writer)
+                return
+            try:
+                upstream[1].write(hello_bytes)
+                await copy_both_directions(reader, writer, *upstream)
+            finally:
+                upstream[1].close()
+        except (OSError, TimeoutError, ValueError):
+            reset_connection(writer)
+        finally:
+            writer.close()
+
+
+async def _connect_first_reachable(
+    endpoints: Sequence[Endpoint],
+) -> tuple[asyncio.StreamReader, asyncio.StreamWriter] | None:
+    for endpoint in endpoints[:MAX_ATTEMPTS]:
+        try:
+            async with asyncio.timeout(CONNECT_SECONDS):
+                return await asyncio.open_connection(endpoint.address, endpoint.port)
+        except (OSError, TimeoutError):
+            continue
+    return None
+
+
+async def _read_hello(reader: asyncio.StreamReader) -> tuple[bytes, str]:
+    """Read a TLS ClientHello. Returns the bytes read and its host name. Raises ``ValueError`` if it is not TLS."""
+    received = b""
+    while len(received) < MAX_HELLO_BYTES:
+        data = await reader.read(READ_BYTES)
+        if not data:
+            break
+        received += data
+        host = parse_sni_host(received)
+        if host is not None:
+            return received, host
+    raise ValueError("expected the begin of a TLS connection")
+
+
+def parse_sni_host(data: bytes) -> str | None:
+    """The host that the first message of a TLS client names, "" for none; None if the message is not complete.
+
+    Raises ``ValueError`` if it is not TLS.
+    """
+    incoming = ssl.MemoryBIO()
+    incoming.write(data)
+    connection = _sni_probe_context().wrap_bio(incoming, ssl.MemoryBIO(), server_side=True)
+    try:
+        connection.do_handshake()
+    except ssl.SSLWantReadError:
+        return None
+    except ssl.SSLError as error:
+        host = get_sni_host(connection)
+        if host is None:
+            raise ValueError("expected the begin of a TLS connection") from error
+        return host
+    raise AssertionError("the handshake is never completed")
+
+
+@lru_cache(1)
+def _sni_probe_context() -> ssl.SSLContext:
+    """A TLS context that records the host name in the ClientHello and then aborts the handshake."""
+
+    def record_host_and_abort(connection: ssl.SSLObject, name: str | None, _: ssl.SSLContext) -> int:
+        record_sni_host(connection, name)
+        return int(ssl.ALERT_DESCRIPTION_INTERNAL_ERROR)
+
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.sni_callback = record_host_and_abort
+    return context

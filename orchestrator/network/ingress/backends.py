@@ -1,0 +1,75 @@
+"""The endpoints behind a port of a Service, from the caches."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from aiohttp import web
+
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.cache import Cache
+from orchestrator.client.informers import Informers
+from orchestrator.client.kinds import ENDPOINTSLICES, SERVICES
+from orchestrator.client.view import View
+from orchestrator.http.grpc import is_grpc
+from orchestrator.network.ingress.table import ServiceBackend
+from orchestrator.network.proxy.service_ports import SERVICE_LABEL, Endpoint, list_port_endpoints
+
+BY_SERVICE = "ingress-service"
+HTTP2_APP_PROTOCOLS = frozenset(("kubernetes.io/h2c", "h2c", "http2", "grpc"))
+"""Values of a port's ``appProtocol`` that mean HTTP/2 without TLS."""
+
+
+class BackendResolver:
+    def __init__(self, services: Cache, slices: Cache) -> None:
+        self.services = services
+        self._slices = slices
+
+    @classmethod
+    async def from_informers(cls, informers: Informers) -> BackendResolver:
+        return cls(
+            await informers.cache(SERVICES), await informers.cache(ENDPOINTSLICES, {BY_SERVICE: _index_by_service})
+        )
+
+    def speaks_http2(self, backend: ServiceBackend, request: web.BaseRequest) -> bool:
+        """Whether to send a request by HTTP/2. gRPC needs it."""
+        if backend.http2 or (request.version.major > 1 and is_grpc(request.headers)):
+            return True
+        service = self.services.get(backend.namespace, backend.service)
+        ports = () if service is None else service.spec.get("ports") or ()
+        return any(
+            port.get("appProtocol", "").lower() in HTTP2_APP_PROTOCOLS
+            for port in ports
+            if "appProtocol" in port and backend.port in (port["port"], port.get("name"))
+        )
+
+    def endpoints(self, backend: ServiceBackend) -> tuple[Endpoint, ...]:
+        key = f"{backend.namespace}/{backend.service}"
+        service = self.services.get_key(key)
+        if service is None:
+            return ()
+        for port in service.spec.get("ports") or ():
+            if backend.port in (port["port"], port.get("name")):
+                if service.spec.get("type") == "ExternalName":
+                    return (Endpoint(service.spec["externalName"], port["port"]),)
+                slices = [view.object for view in self._slices.by_index(BY_SERVICE, key)]
+                return endpoints_of_first_family(service.spec.get("ipFamilies") or (), slices, port.get("name", ""))
+        return ()
+
+
+def endpoints_of_first_family(
+    families: Sequence[str], slices: Sequence[Object], port_name: str
+) -> tuple[Endpoint, ...]:
+    """The endpoints of the first IP family that has any, because many programs listen only on their IPv4 address."""
+    for family in families:
+        family_endpoints = list_port_endpoints(
+            [endpoint_slice for endpoint_slice in slices if endpoint_slice.get("addressType") == family], port_name
+        )
+        if family_endpoints:
+            return family_endpoints
+    return list_port_endpoints(slices, port_name)
+
+
+def _index_by_service(view: View) -> Iterable[str]:
+    name = view.labels.get(SERVICE_LABEL)
+    return (f"{view.namespace}/{name}",) if name else ()

@@ -1,0 +1,358 @@
+"""The proxy actor: watches Services and EndpointSlices, and has the dataplane open the service ports that they need.
+
+A service port is an address and port of a Service, with the endpoints behind it. The desired service ports are the
+actor's only state. Every start of the actor creates a new dataplane.
+"""
+
+from __future__ import annotations
+
+import errno
+import random
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
+from ipaddress import IPv4Address, IPv4Network
+from typing import TYPE_CHECKING, Any, Protocol, assert_never
+
+from actors import Actor, Ask, Clock, Exit, Tell
+from actors.log import Log
+from orchestrator.apimachinery.addresses import format_url_host
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.cache import Cache
+from orchestrator.client.informers import Informers
+from orchestrator.client.kinds import ENDPOINTSLICES, NODES, PODS, SERVICES
+from orchestrator.client.messages import Enqueue
+from orchestrator.client.recorder import WARNING, EventRecorder, build_involved_object
+from orchestrator.client.view import View
+from orchestrator.network.proxy.addresses import LoopbackAddresses, ServiceAddresses, is_outside_range
+from orchestrator.network.proxy.dataplane import Dataplane, DataplaneStatistics, ListenFailure
+from orchestrator.network.proxy.errors import RulesError
+from orchestrator.network.proxy.health import HealthCheck, HealthCheckServer, ListenAddress, build_health_checks
+from orchestrator.network.proxy.plan import DataplanePlan, plan_dataplane
+from orchestrator.network.proxy.service_ports import (
+    FORWARDED_PROTOCOLS,
+    SERVICE_LABEL,
+    Frontend,
+    ProxyLocation,
+    ServicePort,
+    build_service_ports,
+    supports_dnat,
+)
+from orchestrator.network.proxy.source_ranges import load_balancer_addresses
+
+if TYPE_CHECKING:
+    from orchestrator.network.routes.sockets import ContainerSockets
+
+RETRY_SECONDS = 5.0
+"""Delay before service ports that could not be opened, because the port is in use, are tried again."""
+BY_SERVICE = "service"
+ZONE_LABEL = "topology.kubernetes.io/zone"
+
+log = Log(name="orchestrator.proxy")
+
+DataplaneFactory = Callable[[random.Random, Clock], Dataplane]
+
+
+class DnatInstaller(Protocol):
+    """Installs kernel rules (DNAT) that send pod traffic for these service ports to the endpoints. Raises
+    ``RulesError``."""
+
+    async def install_rules(
+        self, service_ports: Sequence[ServicePort], pods: Mapping[str, Collection[str]]
+    ) -> None: ...
+
+
+class RetryListeners(Tell, wire_name="orchestrator.proxy.actor.Retry"):
+    """Try again to open the service ports that failed."""
+
+
+class ReopenListeners(Tell, wire_name="orchestrator.proxy.actor.Reopen"):
+    """The network container has started: open new listeners, because those in the previous one receive nothing."""
+
+
+class GetProxyStatistics(Ask[DataplaneStatistics], wire_name="orchestrator.proxy.actor.ProxyStatus"):
+    """Ask for the statistics of the dataplane."""
+
+
+class ServiceProxy(Actor):
+    """The actor that keeps the listeners and DNAT rules of all Services up to date.
+
+    There is one per node, or one per daemon if its nodes share the machine's network.
+    """
+
+    def __init__(
+        self,
+        informers: Informers,
+        recorder: EventRecorder,
+        place: ProxyLocation,
+        make_dataplane: DataplaneFactory,
+        translator: DnatInstaller | None = None,
+        addresses: ServiceAddresses | None = None,
+        pool: Sequence[IPv4Network] = (),
+        sockets: ContainerSockets | None = None,
+    ) -> None:
+        """Without a ``translator``, pods connect to the same listeners as programs of this machine.
+
+        ``addresses`` makes Service addresses from additional ServiceCIDRs reachable, and also load balancer addresses
+        from ``pool``, for which this machine then answers in its network. ``sockets`` provides the dataplane's
+        listening sockets in the network container.
+        """
+        self._sockets = sockets
+        self._informers = informers
+        self._recorder = recorder
+        self._place = place
+        self._make_dataplane = make_dataplane
+        self._translator = translator
+        self._addresses = addresses or LoopbackAddresses()
+        self._dual_stack = "," in self._addresses.cidr
+        self._pool = pool
+        self._extra_addresses: dict[str, tuple[str, ...]] = {}
+        """The addresses of each Service that are outside of the cluster's range."""
+        self._routed_addresses: set[str] = set()
+        self._last_rules_error = ""
+        """The last error from installing the DNAT rules, kept so that it is logged only once."""
+        self._desired_ports: dict[str, dict[Frontend, ServicePort]] = {}
+        """The service ports that each Service needs, by ``namespace/name``."""
+        self._health_checks: dict[str, dict[ListenAddress, HealthCheck]] = {}
+        """The ``healthCheckNodePort`` checks that each Service needs, by ``namespace/name``."""
+        self._health_server: HealthCheckServer | None = None
+        self._retrying = False
+        self._reported_failures: dict[Frontend, str] = {}
+        """The failures for which an Event was already recorded, so that retries do not record it again."""
+        self._pods: Cache | None = None
+        """The pod cache. Pods are watched only once a Service's endpoints depend on the client's node."""
+        self._dataplane: Dataplane
+        self._services: Cache
+        self._slices: Cache
+
+    async def start(self) -> None:
+        self._dataplane = self._make_dataplane(self.context.random, self.context.clock)
+        self._slices = await self._informers.cache(ENDPOINTSLICES, {BY_SERVICE: _owning_service_key})
+        ref = self.context.ref
+        self._services = await self._informers.subscribe(SERVICES, ref, _service_keys)
+        await self._informers.subscribe(ENDPOINTSLICES, ref, _slice_keys)
+        if self._sockets is not None:
+            self.context.task(
+                self._sockets.watch_restarts(lambda: self.context.send_after(0, ReopenListeners())), "network container"
+            )
+
+    async def receive(self, message: Enqueue | RetryListeners | ReopenListeners | GetProxyStatistics) -> Any:
+        match message:
+            case Enqueue():
+                for key in message.keys:
+                    await self._update_service_ports(key)
+                await self._sync_dataplane()
+            case RetryListeners():
+                self._retrying = False
+                await self._sync_dataplane()
+            case ReopenListeners():
+                if self._sockets is not None:
+                    stale_frontends = (
+                        frontend
+                        for frontend in self._dataplane.list_open_ports()
+                        if self._sockets.owns_address(frontend.address)
+                    )
+                    await self._dataplane.apply(DataplanePlan(close=tuple(stale_frontends)))
+                    await self._sync_dataplane()
+            case GetProxyStatistics():
+                return self._dataplane.get_statistics()
+            case _:
+                assert_never(message)
+        return None
+
+    async def stop(self, exit: Exit) -> None:
+        await self._dataplane.close()
+        if self._health_server is not None:
+            await self._health_server.close()
+
+    async def _update_service_ports(self, key: str) -> None:
+        service = self._services.get_key(key)
+        self._health_checks.pop(key, None)
+        self._extra_addresses.pop(key, None)
+        if service is None:
+            self._desired_ports.pop(key, None)
+            return
+        slices = [view.object for view in self._slices.by_index(BY_SERVICE, key)]
+        if service.spec.get("healthCheckNodePort"):
+            self._health_checks[key] = build_health_checks(service.object, slices, self._place)
+        all_ports = build_service_ports(service.object, slices, self._place, await self._read_node_zones(slices))
+        # A service port without endpoints gets no listener, so the kernel refuses connections at once, as clients
+        # expect.
+        served_ports = {
+            frontend: self._mark_for_dnat(service_port)
+            for frontend, service_port in all_ports.items()
+            if self._is_served(service_port)
+        }
+        if served_ports:
+            self._desired_ports[key] = served_ports
+            if extra_addresses := self._find_extra_addresses(service.object):
+                self._extra_addresses[key] = extra_addresses
+        else:
+            self._desired_ports.pop(key, None)
+
+    def _find_extra_addresses(self, service: Object) -> tuple[str, ...]:
+        """The addresses of a Service that this machine must make local.
+
+        These are its ClusterIPs outside the cluster's range, and its load balancer addresses from ``pool``.
+        """
+        cluster_ips = (
+            address
+            for address in service["spec"].get("clusterIPs") or ()
+            if is_outside_range(address, self._addresses.cidr)
+        )
+        if not self._pool:
+            return tuple(cluster_ips)
+        balancer_ips = (
+            address
+            for address in load_balancer_addresses(service)
+            if any(_is_in_network(address, network) for network in self._pool)
+        )
+        return (*cluster_ips, *balancer_ips)
+
+    def _is_served(self, service_port: ServicePort) -> bool:
+        """Whether to serve a service port: it needs endpoints, and an IPv6 address also needs a dual-stack machine."""
+        return bool(service_port.endpoints) and (self._dual_stack or ":" not in service_port.frontend.address)
+
+    def _mark_for_dnat(self, service_port: ServicePort) -> ServicePort:
+        use_dnat = self._translator is not None and supports_dnat(service_port)
+        return replace(service_port, uses_dnat=True) if use_dnat else service_port
+
+    async def _read_node_zones(self, slices: Iterable[Object]) -> dict[str, str]:
+        """The zone of each node; empty unless some endpoint has ``forZones`` hints."""
+        endpoints = (endpoint for endpoint_slice in slices for endpoint in endpoint_slice.get("endpoints") or ())
+        if not any((endpoint.get("hints") or {}).get("forZones") for endpoint in endpoints):
+            return {}
+        nodes = await self._informers.cache(NODES)
+        return {view.name: view.labels.get(ZONE_LABEL, "") for view in nodes.list()}
+
+    async def _sync_dataplane(self) -> None:
+        desired = {
+            frontend: service_port
+            for service_ports in self._desired_ports.values()
+            for frontend, service_port in service_ports.items()
+        }
+        if self._translator is not None:
+            desired = await self._install_dnat_rules(self._translator, desired)
+        await self._sync_health_checks()
+        await self._route_extra_addresses()
+        forwarded = {
+            frontend: service_port
+            for frontend, service_port in desired.items()
+            if frontend.protocol in FORWARDED_PROTOCOLS
+        }
+        change = plan_dataplane(forwarded, self._dataplane.list_open_ports())
+        if not change:
+            return
+        failures = await self._dataplane.apply(change)
+        for failure in failures:
+            self._record_failure(failure)
+        self._reported_failures = {failure.service_port.frontend: failure.reason for failure in failures}
+        if failures:
+            self._schedule_retry()
+
+    async def _route_extra_addresses(self) -> None:
+        desired = {address for addresses in self._extra_addresses.values() for address in addresses}
+        if desired == self._routed_addresses:
+            return
+        try:
+            await self._addresses.set_extra_addresses(desired)
+        except OSError as error:
+            log.warning("addresses of Services are not reachable from this machine", reason=str(error))
+        self._routed_addresses = desired
+
+    async def _sync_health_checks(self) -> None:
+        if self._health_server is None:
+            if not self._health_checks:
+                return
+            self._health_server = HealthCheckServer()
+        desired = {
+            site: check for service_checks in self._health_checks.values() for site, check in service_checks.items()
+        }
+        for (address, port), reason in (await self._health_server.set_checks(desired)).items():
+            log.warning("cannot answer health checks", address=address, port=port, reason=reason)
+
+    async def _install_dnat_rules(
+        self, translator: DnatInstaller, desired: dict[Frontend, ServicePort]
+    ) -> dict[Frontend, ServicePort]:
+        """Have the kernel forward pod traffic where it can, so endpoints and policies see the client pod's address."""
+        dnat_ports = [service_port for service_port in desired.values() if service_port.uses_dnat]
+        try:
+            await translator.install_rules(dnat_ports, await self._list_pod_ips_by_node(dnat_ports))
+        except RulesError as error:
+            if self._last_rules_error != str(error):
+                self._last_rules_error = str(error)
+                log.error("NetworkPolicies do not hold for Service addresses", reason=self._last_rules_error)
+            self._schedule_retry()
+            return {frontend: replace(service_port, uses_dnat=False) for frontend, service_port in desired.items()}
+        self._last_rules_error = ""
+        return desired
+
+    async def _list_pod_ips_by_node(self, service_ports: Iterable[ServicePort]) -> dict[str, list[str]]:
+        """The pod addresses on each node; empty unless some Service's endpoints depend on the client's node."""
+        if not any(service_port.endpoints_by_node for service_port in service_ports):
+            return {}
+        if self._pods is None:
+            self._pods = await self._informers.subscribe(PODS, self.context.ref, _pod_keys, "pods")
+        ips_by_node: dict[str, list[str]] = {}
+        for view in self._pods.list():
+            if view.status.get("podIP") and not view.spec.get("hostNetwork"):
+                addresses = [pod_ip["ip"] for pod_ip in view.status.get("podIPs") or [{"ip": view.status["podIP"]}]]
+                ips_by_node.setdefault(view.spec.get("nodeName", ""), []).extend(addresses)
+        return ips_by_node
+
+    def _schedule_retry(self) -> None:
+        if not self._retrying:
+            self._retrying = True
+            self.context.send_after(RETRY_SECONDS, RetryListeners())
+
+    def _record_failure(self, failure: ListenFailure) -> None:
+        frontend = failure.service_port.frontend
+        view = self._services.get_key(failure.service_port.service)
+        if view is None or (
+            failure.errno == errno.EADDRNOTAVAIL and frontend.address in load_balancer_addresses(view.object)
+        ):
+            return  # This machine need not have the load balancer's address: kernel rules forward the traffic for it.
+        if failure.errno == errno.ENOTCONN:
+            return  # The network container is starting. If that fails, the log says why.
+        if self._reported_failures.get(frontend) != failure.reason:
+            text = (
+                f"cannot listen on {frontend.protocol} {format_url_host(frontend.address)}:{frontend.port}: "
+                f"{failure.reason}"
+            )
+            self._recorder.event(
+                build_involved_object(SERVICES, view), WARNING, "ListenFailed", text, action="Listening"
+            )
+
+
+def _is_in_network(address: str, network: IPv4Network) -> bool:
+    return ":" not in address and IPv4Address(address) in network
+
+
+def _owning_service_key(view: View) -> Iterable[str]:
+    name = view.labels.get(SERVICE_LABEL)
+    return (f"{view.namespace}/{name}",) if name else ()
+
+
+def _service_keys(old: View | None, new: View | None) -> Iterable[str]:
+    if old is not None and new is not None and _encoded_spec_and_status(old) == _encoded_spec_and_status(new):
+        return ()
+    view = new or old
+    return (view.key,) if view is not None else ()
+
+
+def _encoded_spec_and_status(view: View) -> tuple[bytes, bytes]:
+    """The encoded spec and status of a Service, which determine its listeners.
+
+    The status has load balancer addresses.
+    """
+    return view.encoded.rest, view.encoded.status
+
+
+def _slice_keys(old: View | None, new: View | None) -> Iterable[str]:
+    """The keys of the Services that own an EndpointSlice before and after a change."""
+    return dict.fromkeys(key for view in (old, new) if view is not None for key in _owning_service_key(view))
+
+
+def _pod_keys(old: View | None, new: View | None) -> Iterable[str]:
+    """One shared work queue key if a pod's node or address changed, which affects the kernel rules but no Service."""
+    placements = [view and (view.spec.get("nodeName"), view.status.get("podIP")) for view in (old, new)]
+    return () if placements[0] == placements[1] else ("",)

@@ -1,0 +1,61 @@
+"""Chooses the endpoint for a new connection: round robin, or the client's previous one with session affinity."""
+
+from __future__ import annotations
+
+import random
+from collections import OrderedDict
+from collections.abc import Container
+
+from orchestrator.network.proxy.service_ports import Endpoint, ServicePort
+from orchestrator.network.proxy.source_ranges import is_client_allowed
+
+MAX_CLIENTS = 8192
+"""The maximum number of clients with session affinity per Service port. The least recently seen client is dropped."""
+
+
+class EndpointBalancer:
+    """The round-robin position and the session affinity of one service port."""
+
+    def __init__(self, service_port: ServicePort, random_: random.Random) -> None:
+        self.service_port = service_port
+        self._next_index = random_.randrange(1 << 16)
+        self._clients: OrderedDict[str, tuple[Endpoint, float]] = OrderedDict()
+
+    def pick_endpoint(self, client: str, now: float, tried: Container[Endpoint] = ()) -> Endpoint | None:
+        """The next endpoint that is not in ``tried``; None if there is none, or none for this client."""
+        if not is_client_allowed(self.service_port.source_ranges, client):
+            return None
+        seconds = self.service_port.affinity_seconds
+        if self.service_port.uses_dnat:
+            hairpin_endpoint = next(
+                (
+                    endpoint
+                    for endpoint in self.service_port.endpoints
+                    if endpoint.address == client and endpoint not in tried
+                ),
+                None,
+            )
+            if hairpin_endpoint is not None:
+                return hairpin_endpoint
+        if seconds:
+            affinity = self._clients.get(client)
+            if (
+                affinity is not None
+                and now - affinity[1] < seconds
+                and affinity[0] not in tried
+                and affinity[0] in self.service_port.endpoints
+            ):
+                return self._record_affinity(client, affinity[0], now)
+        untried = [endpoint for endpoint in self.service_port.endpoints if endpoint not in tried]
+        if not untried:
+            return None
+        self._next_index += 1
+        chosen = untried[self._next_index % len(untried)]
+        return self._record_affinity(client, chosen, now) if seconds else chosen
+
+    def _record_affinity(self, client: str, endpoint: Endpoint, now: float) -> Endpoint:
+        self._clients[client] = (endpoint, now)
+        self._clients.move_to_end(client)
+        if len(self._clients) > MAX_CLIENTS:
+            self._clients.popitem(last=False)
+        return endpoint

@@ -1,0 +1,51 @@
+"""Loads the DNAT rules of Services into the kernel."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
+
+from actors.log import Log
+from orchestrator.network.proxy.dnat_rules import build_dnat_ruleset
+from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
+from orchestrator.network.proxy.nftables.flows import end_flows
+from orchestrator.network.proxy.nftables.kernel import NftablesTable
+from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
+
+log = Log(name="orchestrator.proxy")
+
+EndFlows = Callable[[Iterable[tuple[Frontend, Endpoint]]], Awaitable[None]]
+
+
+class NftablesDnatInstaller:
+    def __init__(self, table: NftablesTable, bridges: BridgeNetfilter, end: EndFlows = end_flows) -> None:
+        self._table = table
+        self._bridges = bridges
+        self._end_flows = end
+        self._flows: set[tuple[Frontend, Endpoint]] = set()
+        """The endpoints of all UDP service ports."""
+
+    async def install_rules(self, service_ports: Sequence[ServicePort], pods: Mapping[str, Collection[str]]) -> None:
+        """Install DNAT rules for exactly these service ports.
+
+        ``pods``: the addresses of each node's pods, for ``ServicePort.endpoints_by_node``.
+
+        Raises ``RulesError``; pods must then use the userspace listeners.
+        """
+        # Replies from a pod on the same bridge must pass the rules too, or they arrive with the wrong source address.
+        # Other endpoints may be behind a bridge of the user, which stays as it is.
+        self._bridges.enable_for_pods(
+            endpoint.address for service_port in service_ports for endpoint in service_port.endpoints if endpoint.pod
+        )
+        await self._table.set_rules(build_dnat_ruleset(service_ports, pods))
+        flows = {
+            (service_port.frontend, endpoint)
+            for service_port in service_ports
+            if service_port.frontend.protocol == "UDP"
+            for endpoint in service_port.endpoints
+        }
+        stale_flows, self._flows = self._flows - flows, flows
+        if stale_flows:
+            try:
+                await self._end_flows(sorted(stale_flows))
+            except OSError as error:
+                log.warning("clients may go on sending to endpoints that are gone", reason=str(error))

@@ -1,0 +1,99 @@
+"""Loads rules into the kernel with libnftables, or with the ``nft`` program if the library is unavailable."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from collections.abc import Awaitable, Callable
+from functools import cache
+from pathlib import Path
+
+from orchestrator.network.proxy.errors import RulesError
+from orchestrator.network.proxy.nftables.loader import NftWorkerClient
+from orchestrator.network.proxy.nftables.ruleset import Ruleset, build_diff_commands, build_replace_commands
+
+PROGRAM = "nft"
+MARKER_DIR = "nftables"
+"""The subdirectory of the data directory with a marker file for each kernel table. Tables outlive a killed daemon."""
+
+LoadCommands = Callable[[str], Awaitable[None]]
+"""Executes commands as one transaction: all or none. Raises ``RulesError``."""
+
+
+_loader = cache(NftWorkerClient)
+
+
+async def load_commands(commands: str) -> None:
+    error = await asyncio.to_thread(_loader().execute, commands)
+    if error is None:
+        await _run_nft(commands)
+    elif error:
+        raise RulesError(f"{PROGRAM}: {error}")
+
+
+async def _run_nft(commands: str) -> None:
+    """Run the commands with the ``nft`` program. Raises ``RulesError``.
+
+    They may fail because the library process executed them before it ended. ``NftablesTable`` then replaces the whole
+    table.
+    """
+    try:
+        process = await asyncio.create_subprocess_exec(
+            shutil.which(PROGRAM) or PROGRAM,
+            "-f",
+            "-",
+            stdin=asyncio.subprocess.PIPE,
+            stdout=asyncio.subprocess.DEVNULL,
+            stderr=asyncio.subprocess.PIPE,
+            close_fds=False,  # exec closes the descriptors anyway; closing each stalls a daemon with many sockets
+        )
+    except OSError as error:
+        raise RulesError(f"{PROGRAM}: {error.strerror}") from error
+    _, stderr = await process.communicate(commands.encode())
+    if process.returncode:
+        first_line = stderr.decode(errors="replace").partition("\n")[0]
+        raise RulesError(f"{PROGRAM} ended with {process.returncode}: {first_line}")
+
+
+class NftablesTable:
+    """One nftables table of this cluster. A marker file in ``data_dir`` records that the table exists."""
+
+    def __init__(self, name: str, data_dir: Path, load: LoadCommands = load_commands) -> None:
+        self.name = f"inet {name}"
+        self._marker_file = data_dir / MARKER_DIR / name
+        self._load = load
+        self._current: Ruleset | None = None
+        """The content of the table. None if unknown: an earlier daemon may have left content in it."""
+
+    async def set_rules(self, wanted: Ruleset) -> None:
+        """Make ``wanted`` the content; an empty one removes the table. Raises ``RulesError``, and then the content is
+        what it was before."""
+        if self._current is None and not wanted and not self._marker_file.exists():
+            self._current = wanted
+        if self._current == wanted:
+            return
+        if wanted:
+            self._marker_file.parent.mkdir(exist_ok=True)
+            self._marker_file.touch()
+        await self._apply_ruleset(wanted)
+        self._current = wanted
+        if not wanted:
+            self._marker_file.unlink(missing_ok=True)
+
+    async def _apply_ruleset(self, wanted: Ruleset) -> None:
+        if self._current and wanted:
+            try:
+                await self._load(build_diff_commands(self.name, self._current, wanted))
+                return
+            except RulesError:
+                self._current = None  # Somebody else has changed the table, so it is replaced.
+        await self._load(build_replace_commands(self.name, wanted))
+
+
+async def remove_tables(data_dir: Path, keep_prefix: str = "") -> None:
+    """Remove the tables of a data directory, except those whose names begin with ``keep_prefix``. Raises
+    ``RulesError``."""
+    for marker in sorted((data_dir / MARKER_DIR).glob("podium-*")):
+        if not keep_prefix or not marker.name.startswith(keep_prefix):
+            await load_commands(build_replace_commands(f"inet {marker.name}", Ruleset()))
+            marker.unlink(missing_ok=True)

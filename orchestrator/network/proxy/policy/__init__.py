@@ -1,0 +1,11 @@
+"""Enforces NetworkPolicies between pods that have addresses on a bridge of this machine, with nftables.
+
+| module, in reading order | contents |
+|---|---|
+| ``pod`` | pure: what the rules need to know of a pod |
+| ``ports``, ``peers`` | pure: the matches of a policy rule's ports and peers |
+| ``rules`` | pure: the rule set for all policies, pods and namespaces |
+| ``enforcer`` | the actor that watches them and keeps the kernel's rules up to date |
+
+``orchestrator/network/proxy/nftables`` has the rule set's type and the program that loads it.
+"""

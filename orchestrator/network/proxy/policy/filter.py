@@ -1,0 +1,22 @@
+"""Executes the rules of policies in the kernel."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from orchestrator.network.proxy.errors import RulesError
+from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
+from orchestrator.network.proxy.nftables.kernel import NftablesTable
+from orchestrator.network.proxy.nftables.ruleset import Ruleset
+
+
+class PodFilter:
+    def __init__(self, table: NftablesTable, bridges: BridgeNetfilter) -> None:
+        self._table = table
+        self._bridges = bridges
+
+    async def install_rules(self, rules: Ruleset | None, pods: Iterable[str]) -> None:
+        await self._table.set_rules(rules or Ruleset())
+        missing = self._bridges.enable_for_pods(pods)
+        if missing:
+            raise RulesError(f"no network of this machine has the pod at {missing[0]}")

@@ -1,0 +1,157 @@
+"""The service ports of a Service: addresses and ports that clients connect to, each with its endpoints. Pure."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import lru_cache
+from types import MappingProxyType
+
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.network.proxy.candidates import Endpoint as Endpoint
+from orchestrator.network.proxy.candidates import list_candidates, select_usable_endpoints
+from orchestrator.network.proxy.source_ranges import allowed_source_ranges, load_balancer_addresses
+from orchestrator.network.proxy.topology import ProxyLocation as ProxyLocation
+from orchestrator.network.proxy.topology import select_external_endpoints, select_internal_endpoints
+
+SERVICE_LABEL = "kubernetes.io/service-name"
+HEADLESS = "None"
+FOREIGN_PROXY_LABELS = frozenset(("service.kubernetes.io/service-proxy-name", "service.kubernetes.io/headless"))
+"""kube-proxy ignores Services with one of these labels, whatever its value."""
+AFFINITY_SECONDS = 10_800
+"""Kubernetes' default timeout of ``sessionAffinity: ClientIP``."""
+CACHE_SIZE = 16_384
+"""The number of results that ``_is_routable`` caches."""
+FORWARDED_PROTOCOLS = ("TCP", "UDP")
+"""The protocols that have a forwarder. SCTP has none: only kernel rules forward it, and only for pods."""
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class Frontend:
+    """The address and port that clients connect to."""
+
+    protocol: str
+    address: str
+    port: int
+
+
+@dataclass(frozen=True, slots=True)
+class ServicePort:
+    """An address and port of a Service, with the endpoints behind it.
+
+    ``service`` is namespace/name. ``affinity_seconds`` is 0 without session affinity.
+    """
+
+    frontend: Frontend
+    service: str
+    endpoints: tuple[Endpoint, ...]
+    affinity_seconds: int = 0
+    endpoints_by_node: tuple[tuple[str, tuple[Endpoint, ...]], ...] = ()
+    """For each node, the endpoints that its pods use, sorted.
+
+    Empty if the endpoints do not depend on the client's node.
+    """
+    uses_dnat: bool = False
+    """Whether kernel rules (DNAT) send the traffic of pods to the endpoints.
+
+    If so, the userspace listener serves only programs of this machine, and pods that the rules would send to
+    themselves.
+    """
+    source_ranges: tuple[str, ...] = ()
+    """The networks whose clients may connect. Empty: all clients may."""
+
+
+def build_service_ports(
+    service: Object, slices: Sequence[Object], place: ProxyLocation, zones: Mapping[str, str] = MappingProxyType({})
+) -> dict[Frontend, ServicePort]:
+    """The service ports of one Service. Headless and ExternalName Services have none: clients connect to what DNS
+    returns.
+
+    ``zones`` has the zone of each node, for Services that prefer endpoints nearby.
+    """
+    spec, metadata = service.get("spec") or {}, service["metadata"]
+    addresses = [a for a in spec.get("clusterIPs") or [spec.get("clusterIP", "")] if a and a != HEADLESS]
+    if spec.get("type") == "ExternalName" or not addresses or _is_foreign(metadata):
+        return {}
+    slices = [endpoint_slice for endpoint_slice in slices if not _is_foreign(endpoint_slice.get("metadata") or {})]
+    key = f"{metadata['namespace']}/{metadata['name']}"
+    affinity = _read_affinity_seconds(spec)
+    service_ports: dict[Frontend, ServicePort] = {}
+    for address in addresses:
+        is_ipv6 = ":" in address
+        family_slices = [
+            endpoint_slice for endpoint_slice in slices if (endpoint_slice.get("addressType") == "IPv6") is is_ipv6
+        ]
+        for port in spec.get("ports") or ():
+            protocol = port.get("protocol", "TCP")
+            port_candidates = list_candidates(family_slices, port.get("name", ""))
+            internal = select_internal_endpoints(
+                port_candidates, spec.get("internalTrafficPolicy") == "Local", place, zones
+            )
+            frontend = Frontend(protocol, address, port["port"])
+            service_ports[frontend] = ServicePort(frontend, key, internal.endpoints, affinity, internal.by_node)
+            for external_address, number in _iter_external_addresses(service, port, place):
+                if (":" in external_address) is is_ipv6:
+                    frontend = Frontend(protocol, external_address, number)
+                    allowed = allowed_source_ranges(service, external_address, place) if number == port["port"] else ()
+                    external_endpoints = select_external_endpoints(port_candidates, spec, external_address, place)
+                    service_ports[frontend] = ServicePort(
+                        frontend, key, external_endpoints, affinity, source_ranges=allowed
+                    )
+    return service_ports
+
+
+def _is_foreign(metadata: Object) -> bool:
+    """Whether a label says that another proxy, or none, serves a Service or the endpoints of an EndpointSlice."""
+    return not FOREIGN_PROXY_LABELS.isdisjoint(metadata.get("labels") or ())
+
+
+def _iter_external_addresses(service: Object, port: Object, place: ProxyLocation) -> Iterator[tuple[str, int]]:
+    """The external addresses and ports of a Service port: external IPs, load balancer addresses and NodePorts."""
+    spec = service["spec"]
+    remapped = _find_remapped_ports(service, port) if spec.get("type") == "LoadBalancer" else {}
+    yield from remapped.items()
+    for address in (*(spec.get("externalIPs") or ()), *load_balancer_addresses(service)):
+        if address not in remapped:
+            yield address, port["port"]
+    if port.get("nodePort") and spec.get("type") in ("NodePort", "LoadBalancer"):
+        for address in place.node_addresses:
+            yield address, port["nodePort"]
+
+
+def _find_remapped_ports(service: Object, port: Object) -> dict[str, int]:
+    """For each loopback address of Podium's load balancer, the port that the status gives instead of ``port``."""
+    spec = service["spec"]
+    if spec.get("loadBalancerClass"):
+        return {}
+    port_by_address = {}
+    for ingress in ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ():
+        if ingress.get("ip", "").startswith("127.") and len(ingress.get("ports") or ()) == len(spec["ports"]):
+            port_by_address[ingress["ip"]] = ingress["ports"][spec["ports"].index(port)]["port"]
+    return {address: number for address, number in port_by_address.items() if number != port["port"]}
+
+
+def _read_affinity_seconds(spec: Object) -> int:
+    if spec.get("sessionAffinity") != "ClientIP":
+        return 0
+    client = (spec.get("sessionAffinityConfig") or {}).get("clientIP") or {}
+    return int(client.get("timeoutSeconds") or AFFINITY_SECONDS)
+
+
+def list_port_endpoints(slices: Sequence[Object], port_name: str) -> tuple[Endpoint, ...]:
+    """The ready endpoints of a named port, sorted. If none is ready: terminating ones that still serve."""
+    return select_usable_endpoints(list_candidates(slices, port_name))
+
+
+def supports_dnat(service_port: ServicePort) -> bool:
+    """Whether kernel rules can forward pod traffic to the endpoints: none of the addresses is a loopback address."""
+    return bool(service_port.endpoints) and all(
+        _is_routable(address)
+        for address in (service_port.frontend.address, *(endpoint.address for endpoint in service_port.endpoints))
+    )
+
+
+@lru_cache(CACHE_SIZE)
+def _is_routable(text: str) -> bool:
+    return not ipaddress.ip_address(text).is_loopback

@@ -1,0 +1,72 @@
+"""Makes an event loop connect to pods with sockets from the network container.
+
+A rootless engine has its bridges in a network namespace of its own, so this machine has no route to pods. Probes,
+proxies, routers and webhooks all connect through three methods of the loop, which ``ConnectionRedirector`` overrides.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import ipaddress
+import os
+import socket
+from typing import Any
+
+from orchestrator.network.routes.sockets import ContainerSockets
+
+OVERRIDDEN_METHODS = ("sock_connect", "create_connection", "create_datagram_endpoint")
+
+
+class ConnectionRedirector:
+    """Redirects the loop's connections to addresses in ``network``, from its creation until ``close``."""
+
+    def __init__(
+        self, loop: asyncio.AbstractEventLoop, network: ipaddress.IPv4Network, sockets: ContainerSockets
+    ) -> None:
+        self._loop = loop
+        self._network = network
+        self._sockets = sockets
+        self._original_methods: dict[str, Any] = {name: getattr(loop, name) for name in OVERRIDDEN_METHODS}
+        for name in OVERRIDDEN_METHODS:
+            setattr(loop, name, getattr(self, name))
+
+    def close(self) -> None:
+        for name in OVERRIDDEN_METHODS:
+            delattr(self._loop, name)
+
+    async def sock_connect(self, sock: socket.socket, address: Any) -> None:
+        """Connect ``sock``. For an address in ``network``, first replace it with a socket of the network container."""
+        if sock.family == socket.AF_INET and self._is_in_network(address[0]):
+            with await self._sockets.create(sock.type) as container_socket:
+                os.dup2(container_socket.fileno(), sock.fileno(), inheritable=False)
+        await self._original_methods["sock_connect"](sock, address)
+
+    async def create_connection(self, factory: Any, host: Any = None, port: Any = None, **options: Any) -> Any:
+        if not self._is_in_network(host):
+            return await self._original_methods["create_connection"](factory, host, port, **options)
+        if options.get("ssl") and options.get("server_hostname") is None:
+            options["server_hostname"] = host
+        sock = await self._connect_in_container(socket.SOCK_STREAM, (host, port))
+        return await self._original_methods["create_connection"](factory, sock=sock, **options)
+
+    async def create_datagram_endpoint(self, factory: Any, *addresses: Any, **options: Any) -> Any:
+        remote = options.get("remote_addr")
+        if remote is None or not self._is_in_network(remote[0]):
+            return await self._original_methods["create_datagram_endpoint"](factory, *addresses, **options)
+        sock = await self._connect_in_container(socket.SOCK_DGRAM, remote)
+        return await self._original_methods["create_datagram_endpoint"](factory, sock=sock)
+
+    async def _connect_in_container(self, kind: socket.SocketKind, address: tuple[str, int]) -> socket.socket:
+        sock = await self._sockets.create(kind)
+        try:
+            await self._original_methods["sock_connect"](sock, address)
+        except BaseException:
+            sock.close()
+            raise
+        return sock
+
+    def _is_in_network(self, host: object) -> bool:
+        try:
+            return isinstance(host, str) and ipaddress.IPv4Address(host) in self._network
+        except ValueError:
+            return False

@@ -1,0 +1,124 @@
+"""The fields of a Pod that the scheduler reads, decoded from a view without decoding the others."""
+
+from __future__ import annotations
+
+from functools import lru_cache
+
+import msgspec
+
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.timestamps import parse_time
+from orchestrator.client.view import Owner, PartDecoder, View
+from orchestrator.scheduler.constraints.terms import Labels
+
+TERMINAL_PHASES = ("Succeeded", "Failed")
+MAX_CACHED_STATUSES = 512
+"""The most decoded pod statuses that are cached, about 1 KB each. Unbound pods of a template have equal statuses."""
+MAX_CACHED_SPECS = 2048
+"""The most decoded pod specs that are cached, keyed by their encoded bytes, which the informers hold anyway.
+Pods of a template on one node share them."""
+
+
+class ClaimStatus(msgspec.Struct, frozen=True, gc=False):
+    """The ResourceClaim that was made for an entry of ``spec.resourceClaims``; None if it needs none."""
+
+    name: str = ""
+    resourceClaimName: str | None = None
+
+
+class _PodStatusFields(msgspec.Struct, frozen=True):
+    phase: str = ""
+    nominatedNodeName: str = ""
+    startTime: str = ""
+    resourceClaimStatuses: tuple[ClaimStatus, ...] | None = None
+
+
+class _PodSpecFields(msgspec.Struct, frozen=True):
+    nodeName: str = ""
+    schedulerName: str = ""
+
+
+class _PodBody(msgspec.Struct, frozen=True):
+    spec: _PodSpecFields
+
+
+_decode_status = lru_cache(MAX_CACHED_STATUSES)(msgspec.msgpack.Decoder(_PodStatusFields).decode)
+_decode_body = lru_cache(MAX_CACHED_SPECS)(msgspec.msgpack.Decoder(_PodBody).decode)
+_NO_STATUS = _PodStatusFields()
+
+
+class PodInfo(msgspec.Struct, frozen=True, gc=False):
+    """The fields of one pod at one revision.
+
+    It does not refer to the View that caches it, because only the garbage collector could free such a cycle.
+    """
+
+    key: str
+    uid: str
+    namespace: str
+    name: str
+    labels: Labels
+    owner: Owner | None
+    node: str
+    scheduler: str
+    nominated: str
+    finished: bool
+    terminating: bool
+    created: float
+    started: float
+    rest: bytes
+    parts: PartDecoder
+    claims: tuple[ClaimStatus, ...] | None = None
+
+    @property
+    def spec(self) -> Object:
+        """The whole spec, decoded when read."""
+        spec: Object = self.parts.decode(self.rest).get("spec") or {}
+        return spec
+
+
+def read_pod_info(view: View) -> PodInfo:
+    """Decodes the fields that the scheduler reads. Call it through ``View.facts``, which caches the result per
+    revision."""
+    meta, status, spec = view.meta, _read_status(view), _decode_body(view.encoded.rest).spec
+    return PodInfo(
+        key=view.key,
+        uid=meta.uid,
+        namespace=meta.namespace,
+        name=meta.name,
+        labels=view.labels,
+        owner=view.owner,
+        node=spec.nodeName,
+        scheduler=spec.schedulerName,
+        nominated=status.nominatedNodeName,
+        finished=status.phase in TERMINAL_PHASES,
+        terminating=view.deleting,
+        created=_parse_timestamp(meta.creationTimestamp),
+        started=_parse_timestamp(status.startTime),
+        rest=view.encoded.rest,
+        parts=view.parts,
+        claims=status.resourceClaimStatuses,
+    )
+
+
+def _read_status(view: View) -> _PodStatusFields:
+    return _decode_status(view.encoded.status) if view.encoded.status else _NO_STATUS
+
+
+def _parse_timestamp(text: str | None) -> float:
+    return parse_time(text) if text else 0.0
+
+
+def is_pod_unchanged(old: View, new: View) -> bool:
+    """Whether an update changes nothing that the scheduler reads. Most updates of a bound pod are about its
+    containers."""
+    if old.encoded.rest != new.encoded.rest or old.deleting != new.deleting or old.uid != new.uid:
+        return False
+    if old.meta.labels != new.meta.labels:
+        return False
+    if old.encoded.status == new.encoded.status:
+        return True
+    before, after = _read_status(old), _read_status(new)
+    if before.resourceClaimStatuses != after.resourceClaimStatuses:
+        return False
+    return (before.phase in TERMINAL_PHASES) == (after.phase in TERMINAL_PHASES)

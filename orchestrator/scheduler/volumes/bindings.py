@@ -1,0 +1,74 @@
+"""Pods that have a node and wait for their volumes to be bound."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from orchestrator.scheduler.outcome import Assignment, VolumeWork
+from orchestrator.scheduler.volumes.state import VolumePlan, VolumeState
+
+
+@dataclass(frozen=True, slots=True)
+class _PendingVolumeBinding:
+    work: VolumeWork
+    deadline: float
+
+
+class VolumeBindings:
+    """Tracks the pods that wait for their volumes, by pod uid, with at most one entry per assumed pod."""
+
+    def __init__(self, volumes: VolumeState) -> None:
+        self._volumes = volumes
+        self._bindings: dict[str, _PendingVolumeBinding] = {}
+
+    def begin(self, work: VolumeWork, deadline: float) -> None:
+        self._volumes.assume(work.plan, work.assignment.node)
+        self._bindings[work.assignment.uid] = _PendingVolumeBinding(work, deadline)
+
+    def is_waiting(self, uid: str) -> bool:
+        return uid in self._bindings
+
+    def forget_pod(self, uid: str) -> None:
+        """Forgets a pod that is bound or gone. Claims and volumes that were written stay as they are."""
+        self._bindings.pop(uid, None)
+
+    def undo(self, uid: str) -> bool:
+        """Reverts the volume decisions for the pod. False: there were none."""
+        binding = self._bindings.pop(uid, None)
+        if binding is not None:
+            self._volumes.forget(binding.work.plan)
+        return binding is not None
+
+    def next_deadline(self) -> float | None:
+        return min((binding.deadline for binding in self._bindings.values()), default=None)
+
+    def collect_finished(self, now: float) -> tuple[list[Assignment], list[Assignment]]:
+        """Returns the pods whose volumes are bound, which are no longer tracked, and the pods whose volumes failed or
+        timed out."""
+        bound: list[Assignment] = []
+        failed: list[Assignment] = []
+        for uid, binding in list(self._bindings.items()):
+            if self._is_bound(binding.work.plan):
+                del self._bindings[uid]
+                bound.append(binding.work.assignment)
+            elif binding.deadline <= now or self._has_failed(binding.work):
+                failed.append(binding.work.assignment)
+        return bound, failed
+
+    def _is_bound(self, plan: VolumePlan) -> bool:
+        claims = (self._volumes.claim(key) for key in _claim_keys(plan))
+        return all(claim is not None and claim.bound for claim in claims)
+
+    def _has_failed(self, work: VolumeWork) -> bool:
+        """Whether a claim is gone, or its provisioner gave up, which it reports by removing the selected node from the
+        claim."""
+        volumes = self._volumes
+        if any(claim is None or claim.deleting for claim in map(volumes.claim, _claim_keys(work.plan))):
+            return True
+        provisioned = [volumes.claim(claim.key) for claim in work.plan.to_provision]
+        node = work.assignment.node
+        return any(claim is not None and not claim.bound and claim.selected_node != node for claim in provisioned)
+
+
+def _claim_keys(plan: VolumePlan) -> list[str]:
+    return [claim.key for _, claim in plan.static_bindings] + [claim.key for claim in plan.to_provision]

@@ -1,0 +1,76 @@
+"""A state machine that follows etcd change by change, and the callers that wait until it reaches a revision."""
+
+from __future__ import annotations
+
+import asyncio
+import heapq
+import itertools
+from typing import Any
+
+from orchestrator.store.etcd_backend.encoding import decode_value, read_kv_bytes, read_kv_key, to_store_revision
+from orchestrator.store.mvcc.history import ChangeRecord, History
+from orchestrator.store.mvcc.machine import StateMachine
+from orchestrator.store.protocol import Change, Value
+
+
+class EtcdMirror:
+    """A local copy of etcd's state.
+
+    Invariant: ``machine`` is etcd's state under ``prefix`` at ``machine.revision``. The revision also counts changes to
+    keys outside ``prefix``.
+    """
+
+    def __init__(self, prefix: str) -> None:
+        self.machine = StateMachine()
+        self._prefix = prefix
+        self._waiting: list[tuple[int, int, asyncio.Future[None]]] = []
+        self._numbers = itertools.count()
+
+    def reset(self, revision: int, values: list[Value]) -> None:
+        """Resets the mirror to ``values`` at ``revision``, with no earlier history."""
+        self.machine = StateMachine()
+        self.machine.history = History(self.machine.live, revision)
+        self.machine.restore(values)
+        self.machine.revision = revision
+        self._wake_waiters()
+
+    def apply(self, response: dict[str, Any], timestamp: int) -> list[ChangeRecord]:
+        """Applies one response of the watch and returns the changes. All events of a revision are in one response."""
+        before = self.machine.revision
+        for event in response.get("events", []):
+            self._apply_event(event, timestamp)
+        records = self.machine.history.records_after(before)
+        self._wake_waiters()
+        return records
+
+    def wait_for_revision(self, revision: int) -> asyncio.Future[None]:
+        """Completes when the mirror has reached ``revision``."""
+        future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        if self.machine.revision >= revision:
+            future.set_result(None)
+        else:
+            heapq.heappush(self._waiting, (revision, next(self._numbers), future))
+        return future
+
+    def _apply_event(self, event: dict[str, Any], timestamp: int) -> None:
+        kv = event["kv"]
+        revision, key = to_store_revision(kv["mod_revision"]), read_kv_key(kv)
+        if revision < self.machine.revision:
+            return
+        self.machine.revision = revision
+        if not key.startswith(self._prefix):
+            return
+        key = key[len(self._prefix) :]
+        if event.get("type") == "DELETE":
+            if key in self.machine.live:
+                self.machine.replay(revision, timestamp, Change(key, None))
+            return
+        stored = decode_value(read_kv_bytes(kv))
+        change = Change(key, stored.parts, None, stored.fields, int(kv.get("lease", 0)), stored.cause)
+        self.machine.replay(revision, timestamp, change)
+
+    def _wake_waiters(self) -> None:
+        while self._waiting and self._waiting[0][0] <= self.machine.revision:
+            _, _, future = heapq.heappop(self._waiting)
+            if not future.done():
+                future.set_result(None)

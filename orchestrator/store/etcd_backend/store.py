@@ -1,0 +1,453 @@
+"""The actor: writes go to etcd, reads are served from the mirror once it is up to date.
+
+Guarantees: those of the store's protocol, with these differences. The changes of a large batch run in parallel, those
+of one key in order. A transaction cannot compare the store's own revision, and the quota is a flag of etcd. A write
+whose connection is lost is refused with code "unknown"; with a ``request_id`` it may be retried for 30 s.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections.abc import Awaitable
+from typing import Any, TypeVar, assert_never
+
+from actors import Actor, Down, Exit, Refused, Tell
+from orchestrator.store.etcd_backend.batches import EtcdBatchWriter
+from orchestrator.store.etcd_backend.client import (
+    COMPACTED,
+    LEASE_EXISTS,
+    NO_LEASE,
+    EtcdClient,
+    EtcdCompacted,
+    EtcdOutcomeUnknown,
+    EtcdRefused,
+    EtcdUnavailable,
+    sleep_with_backoff,
+)
+from orchestrator.store.etcd_backend.encoding import (
+    DEFAULT_PREFIX,
+    FIRST_REVISION,
+    encode_key,
+    prefix_range_end,
+    to_store_revision,
+    to_store_value,
+)
+from orchestrator.store.etcd_backend.mirror import EtcdMirror
+from orchestrator.store.etcd_backend.transactions import EtcdTxnRunner
+from orchestrator.store.mvcc.causes import list_recent_values, trace_causes
+from orchestrator.store.mvcc.history import ChangeRecord
+from orchestrator.store.mvcc.machine import refusal_code
+from orchestrator.store.mvcc.reading import RevisionUnavailable, check_revision, read_keys, read_range
+from orchestrator.store.mvcc.recent import read_recent_changes
+from orchestrator.store.mvcc.retention import COMPACT_MAX_SECONDS, DEFAULT_RETENTION, Retention
+from orchestrator.store.mvcc.since import read_changes_since
+from orchestrator.store.mvcc.snapshot import dump_snapshot
+from orchestrator.store.mvcc.watch import WatchRegistry, send_to_mailbox
+from orchestrator.store.proposals import to_command
+from orchestrator.store.protocol import (
+    Batch,
+    ChangesSinceReply,
+    Compact,
+    CompactReply,
+    Get,
+    GetCauses,
+    GetChangesSince,
+    GetChangesUntil,
+    GetKeyChanges,
+    GetRecentValues,
+    GetReply,
+    LeaseGrant,
+    LeaseKeepAlive,
+    LeaseList,
+    LeaseReply,
+    LeaseRevoke,
+    LeaseStatus,
+    LeaseStatusReply,
+    Range,
+    RangeReply,
+    Refusal,
+    SaveSnapshot,
+    SetQuota,
+    SnapshotReply,
+    StatusReply,
+    StoreRequest,
+    StoreStatus,
+    Txn,
+    Unwatch,
+    Value,
+    Watch,
+    WatchCredit,
+    WatchReply,
+)
+from orchestrator.store.snapshot_file import frame_chunks, write_snapshot_file
+from orchestrator.store.store import PROGRESS_SECONDS
+
+START_SECONDS = 10.0
+"""How long to wait for the first response of etcd before the start fails."""
+PAGE_SIZE = 1_000
+"""The number of keys read from etcd at a time while the mirror is filled."""
+REQUEST_LEASE_SECONDS = 60
+"""How long the replies to requests that may be retried are stored. A new lease is taken after half of it."""
+MAX_DEFERRED_EVENTS = 1_024
+"""The most watch events that may be held back until the writes that caused them are answered."""
+
+T = TypeVar("T")
+
+
+class _ResendFrames(Tell, wire_name="orchestrator.store.etcd.store._Again"):
+    """A timer message: resend the frames that the mailboxes of watchers did not accept."""
+
+
+class _SendProgress(Tell, wire_name="orchestrator.store.etcd.store._Progress"):
+    """A timer message: send progress frames to the watchers."""
+
+
+class _CheckCompaction(Tell, wire_name="orchestrator.store.etcd.store._CompactNow"):
+    """A timer message: compact the history."""
+
+
+class _RenewLease(Tell, wire_name="orchestrator.store.etcd.store._RenewLease"):
+    """A timer message: take a new etcd lease for the stored replies to requests that may be retried."""
+
+
+EtcdStoreMessage = StoreRequest | Down | _ResendFrames | _SendProgress | _CheckCompaction | _RenewLease
+
+
+class EtcdStore(Actor):
+    """The actor that serves the store's protocol from an etcd cluster.
+
+    ``endpoints`` are ``host:port`` pairs or URLs of the gateways of one etcd cluster.
+    """
+
+    def __init__(
+        self, endpoints: list[str], prefix: str = DEFAULT_PREFIX, retention: Retention = DEFAULT_RETENTION
+    ) -> None:
+        self._client = EtcdClient(endpoints)
+        self._prefix = prefix
+        self._retention = retention
+        self._mirror = EtcdMirror(prefix)
+        self._watches = WatchRegistry(send_to_mailbox, self._schedule_resend)
+        self._barriers: list[asyncio.Future[int]] = []
+        self._barrier_due = asyncio.Event()
+        # Whether the mirror may have been read. From then on it must not skip a revision.
+        self._started = False
+        self._writes_in_flight = 0
+        self._deferred_records: list[ChangeRecord] = []
+        self._changes = 0
+
+    async def start(self) -> None:
+        await self._client.open()
+        filled: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self.context.task(self._follow_etcd(filled), "follow")
+        self.context.task(self._run_barrier_loop(), "barriers")
+        try:
+            await asyncio.wait_for(filled, START_SECONDS)
+        except TimeoutError:
+            raise EtcdUnavailable(f"no etcd answers at {self._client.endpoints}: is it up?") from None
+        await self._renew_request_lease()
+        self._batches = EtcdBatchWriter(self._client, self._mirror, self._prefix, lambda: self._request_lease)
+        self._transactions = EtcdTxnRunner(self._client, self._mirror, self._prefix, lambda: self._request_lease)
+        await self._await_read_barrier()
+        self._started = True
+        self.context.send_every(PROGRESS_SECONDS, _SendProgress())
+        self.context.send_every(COMPACT_MAX_SECONDS, _CheckCompaction())
+        self.context.send_every(REQUEST_LEASE_SECONDS / 2, _RenewLease())
+
+    async def receive(self, message: EtcdStoreMessage) -> Any:
+        match message:
+            case Batch():
+                to_command(message, 0)
+                return self._reply_later(self._await_write(self._batches.write_batch(message)))
+            case Txn():
+                to_command(message, 0)
+                return self._reply_later(self._await_write(self._transactions.run_txn(message)))
+            case Get() | Range() | GetChangesSince():
+                return self._reply_later(self._handle_read(message))
+            case Watch():
+                return self._reply_later(self._handle_watch(message))
+            case WatchCredit(watch=watch_id, frames=frames):
+                self._watches.add_credit(watch_id, frames, self._mirror.machine.revision)
+            case Unwatch(watch=watch_id):
+                self._watches.close(watch_id)
+            case GetCauses(revision=revision):
+                return trace_causes(self._mirror.machine, revision)
+            case GetRecentValues(key=key, limit=limit):
+                return list_recent_values(self._mirror.machine, key, limit)
+            case GetKeyChanges() | GetChangesUntil():
+                return read_recent_changes(self._mirror.machine, message)
+            case Compact(revision=revision):
+                return self._reply_later(self._compact_to(revision))
+            case LeaseGrant():
+                to_command(message, 0)
+                return self._reply_later(self._grant_lease(message))
+            case LeaseKeepAlive(lease=lease):
+                return self._reply_later(self._keep_lease_alive(lease))
+            case LeaseRevoke(lease=lease):
+                return self._reply_later(self._revoke_lease(lease))
+            case LeaseStatus(lease=lease):
+                return self._reply_later(self._get_lease_status(lease))
+            case LeaseList():
+                return self._reply_later(self._list_leases())
+            case SetQuota():
+                raise Refused("invalid", "the quota of an etcd is its own flag, --quota-backend-bytes")
+            case SaveSnapshot(path=path):
+                return self._reply_later(self._save_snapshot(path))
+            case StoreStatus():
+                return self._reply_later(self._get_status())
+            case Down(ref=ref):
+                self._watches.close_subscriber(ref)
+            case _ResendFrames():
+                self._watches.retry_stalled()
+            case _SendProgress():
+                self._watches.send_progress(self._mirror.machine.revision)
+            case _CheckCompaction():
+                self.context.task(self._compact_by_retention(), "compact")
+            case _RenewLease():
+                self.context.task(self._renew_request_lease(), "lease")
+            case _:
+                assert_never(message)
+        return None
+
+    async def stop(self, exit: Exit) -> None:
+        self._watches.end_all(Refusal.STOPPED, f"the store stops at revision {self._mirror.machine.revision}")
+        await self._client.close()
+
+    def _reply_later(self, work: Awaitable[Any]) -> Any:
+        return self.context.later(_translate_errors(work))
+
+    def _schedule_resend(self, seconds: float) -> None:
+        self.context.signal_after(seconds, _ResendFrames())
+
+    # The mirror
+
+    async def _follow_etcd(self, filled: asyncio.Future[None]) -> None:
+        """Watches etcd from the mirror's revision on. If that was compacted, the actor crashes and begins anew."""
+        attempt = 0
+        start = FIRST_REVISION
+        while True:
+            try:
+                async for response in self._client.watch(start):
+                    if not filled.done():
+                        filled.set_result(None)
+                    attempt = 0
+                    self._on_watch_response(response)
+                    start = self._mirror.machine.revision + FIRST_REVISION + 1
+            except EtcdCompacted as compacted:
+                if self._started:
+                    raise
+                await self._fill_mirror(compacted.revision)
+                start = compacted.revision + 1
+            except EtcdUnavailable as error:
+                self.context.log.warning("etcd is not there", error=str(error))
+                await sleep_with_backoff(attempt)
+                attempt += 1
+
+    async def _fill_mirror(self, revision: int) -> None:
+        """Fills the mirror with etcd's state at its oldest revision.
+
+        Gives up if etcd compacts that revision meanwhile.
+        """
+        values: list[Value] = []
+        key = self._prefix
+        while True:
+            body = {
+                "key": encode_key(key),
+                "range_end": encode_key(prefix_range_end(self._prefix)),
+                "revision": str(revision),
+                "limit": PAGE_SIZE,
+            }
+            try:
+                response = await self._client.call("kv/range", body, safe=True)
+            except EtcdRefused as error:
+                if error.message == COMPACTED:
+                    return  # The watch then fails too, and reports the oldest revision that etcd still has.
+                raise
+            values += [to_store_value(kv, self._prefix) for kv in response.get("kvs", [])]
+            if not response.get("more"):
+                break
+            key = self._prefix + values[-1].key + "\x00"
+        self._mirror.reset(revision - FIRST_REVISION, values)
+
+    def _on_watch_response(self, response: dict[str, Any]) -> None:
+        records = self._mirror.apply(response, self._now_milliseconds())
+        self._changes += len(records)
+        self._deferred_records += records
+        if not self._writes_in_flight or len(self._deferred_records) > MAX_DEFERRED_EVENTS:
+            self._publish_deferred()
+
+    def _publish_deferred(self) -> None:
+        records, self._deferred_records = self._deferred_records, []
+        if records:
+            self._watches.publish(records, self._mirror.machine.revision)
+
+    async def _await_read_barrier(self) -> None:
+        """Returns when the mirror contains every write that etcd acknowledged before this call."""
+        future: asyncio.Future[int] = asyncio.get_running_loop().create_future()
+        self._barriers.append(future)
+        self._barrier_due.set()
+        await self._mirror.wait_for_revision(await future)
+
+    async def _run_barrier_loop(self) -> None:
+        """Asks etcd for its revision, once for all callers of ``_await_read_barrier`` that wait.
+
+        Later callers share the next request.
+        """
+        while True:
+            await self._barrier_due.wait()
+            self._barrier_due.clear()
+            waiters, self._barriers = self._barriers, []
+            try:
+                response = await self._client.call(
+                    "kv/range", {"key": encode_key(self._prefix), "count_only": True}, safe=True
+                )
+            except (EtcdRefused, EtcdUnavailable, EtcdOutcomeUnknown) as error:
+                for future in waiters:
+                    if not future.done():
+                        future.set_exception(EtcdUnavailable(str(error)))
+                continue
+            for future in waiters:
+                if not future.done():
+                    future.set_result(to_store_revision(response["header"]["revision"]))
+
+    # Keys
+
+    async def _await_write(self, work: Awaitable[T]) -> T:
+        """Returns the reply after all watchers have been sent the change."""
+        self._writes_in_flight += 1
+        try:
+            reply = await work
+            await self._mirror.wait_for_revision(getattr(reply, "revision", 0))
+            return reply
+        finally:
+            self._writes_in_flight -= 1
+            self._publish_deferred()
+
+    async def _handle_read(self, query: Get | Range | GetChangesSince) -> GetReply | RangeReply | ChangesSinceReply:
+        if not 0 < query.revision <= self._mirror.machine.revision:
+            await self._await_read_barrier()
+        machine = self._mirror.machine
+        if isinstance(query, GetChangesSince):
+            return read_changes_since(machine, query)
+        return read_keys(machine, query) if isinstance(query, Get) else read_range(machine, query)
+
+    async def _handle_watch(self, watch: Watch) -> WatchReply:
+        if not 0 < watch.revision <= self._mirror.machine.revision:
+            await self._await_read_barrier()
+        machine, after = self._mirror.machine, max(0, watch.revision)
+        if watch.revision:
+            check_revision(machine, after)
+        missed = machine.history.records_after(after) if watch.revision else []
+        self._publish_deferred()
+        self.context.watch(watch.subscriber)
+        return WatchReply(self._watches.open(watch, machine.revision, missed), machine.revision)
+
+    async def _compact_to(self, revision: int) -> CompactReply:
+        await self._await_read_barrier()
+        check_revision(self._mirror.machine, revision)
+        try:
+            await self._client.call("kv/compaction", {"revision": str(revision + FIRST_REVISION)})
+        except EtcdRefused as error:
+            if error.message != COMPACTED:  # COMPACTED means that another control plane has compacted first.
+                raise
+        self._mirror.machine.history.compact(revision)
+        return CompactReply(self._mirror.machine.history.compacted)
+
+    async def _compact_by_retention(self) -> None:
+        history = self._mirror.machine.history
+        by_age = history.revision_before(self._now_milliseconds() - round(self._retention.seconds * 1000))
+        revision = max(by_age, history.revision_keeping_last(self._retention.records))
+        if revision <= history.compacted:
+            return
+        try:
+            await self._compact_to(revision)
+        except (EtcdRefused, EtcdUnavailable, EtcdOutcomeUnknown, RevisionUnavailable) as error:
+            self.context.log.warning("compaction", error=str(error))
+
+    # Leases
+
+    async def _grant_lease(self, grant: LeaseGrant) -> LeaseReply:
+        body = {"TTL": str(max(1, math.ceil(grant.ttl_seconds))), "ID": str(grant.lease)}
+        response = await self._client.call("lease/grant", body)
+        return LeaseReply(int(response["ID"]), float(response["TTL"]))
+
+    async def _keep_lease_alive(self, lease: int) -> LeaseReply:
+        response = (await self._client.call("lease/keepalive", {"ID": str(lease)}, safe=True))["result"]
+        ttl = float(response.get("TTL", 0))
+        if ttl <= 0:
+            raise EtcdRefused(NO_LEASE)
+        return LeaseReply(lease, ttl)
+
+    async def _revoke_lease(self, lease: int) -> None:
+        response = await self._client.call("lease/revoke", {"ID": str(lease)})
+        await self._mirror.wait_for_revision(to_store_revision(response["header"]["revision"]))
+
+    async def _get_lease_status(self, lease: int) -> LeaseStatusReply:
+        response = await self._client.call("lease/timetolive", {"ID": str(lease), "keys": True}, safe=True)
+        remaining = float(response.get("TTL", 0))
+        if remaining < 0:
+            raise EtcdRefused(NO_LEASE)
+        await self._await_read_barrier()
+        keys = sorted(key for key, value in self._mirror.machine.live.items() if value.lease == lease)
+        return LeaseStatusReply(lease, float(response.get("grantedTTL", 0)), remaining, keys)
+
+    async def _list_leases(self) -> list[int]:
+        response = await self._client.call("lease/leases", {}, safe=True)
+        return [int(lease["ID"]) for lease in response.get("leases", []) if int(lease["ID"]) != self._request_lease]
+
+    async def _renew_request_lease(self) -> None:
+        try:
+            response = await self._client.call("lease/grant", {"TTL": str(REQUEST_LEASE_SECONDS)})
+        except (EtcdUnavailable, EtcdOutcomeUnknown) as error:
+            self.context.log.warning("a lease for retried requests", error=str(error))
+            return
+        self._request_lease = int(response["ID"])
+
+    # The rest
+
+    async def _save_snapshot(self, path: str) -> SnapshotReply:
+        await self._await_read_barrier()
+        revision, chunks = self._mirror.machine.revision, dump_snapshot(self._mirror.machine)
+        try:
+            return SnapshotReply(revision, await self.context.blocking(write_snapshot_file, path, frame_chunks(chunks)))
+        except OSError as error:
+            raise Refused("snapshot", f"cannot write {path}: {error.strerror}") from error
+
+    async def _get_status(self) -> StatusReply:
+        await self._await_read_barrier()
+        response = await self._client.call("maintenance/status", {}, safe=True)
+        machine = self._mirror.machine
+        return StatusReply(
+            revision=machine.revision,
+            compacted=machine.history.compacted,
+            keys=len(machine.live),
+            log_entries=0,
+            log_bytes=int(response.get("dbSize", 0)),
+            raft_term=int(response.get("raftTerm", 0)),
+            raft_index=int(response.get("raftIndex", 0)),
+            leader=str(response.get("leader", "")),
+            member=str(response["header"].get("member_id", "")),
+            watches=len(self._watches),
+            commits=self._changes,
+            changes=self._changes,
+            used_bytes=int(response.get("dbSizeInUse", 0)),
+            full=any("NOSPACE" in text for text in response.get("errors", [])),
+        )
+
+    def _now_milliseconds(self) -> int:
+        return round(self.context.clock.time() * 1000)
+
+
+async def _translate_errors(work: Awaitable[T]) -> T:
+    """Converts errors of etcd and of the connection to those of the store's protocol."""
+    try:
+        return await work
+    except RevisionUnavailable as error:
+        raise Refused(refusal_code(error.refusal), str(error), (error.requested, error.limit)) from None
+    except EtcdRefused as error:
+        codes = {COMPACTED: "compacted", NO_LEASE: "lease", LEASE_EXISTS: "lease exists"}
+        raise Refused(codes.get(error.message, "invalid"), error.message) from None
+    except EtcdUnavailable as error:
+        raise Refused("unavailable", str(error)) from None
+    except EtcdOutcomeUnknown as error:
+        raise Refused("unknown", str(error)) from None

@@ -1,0 +1,104 @@
+"""Reads of the state machine: at the current revision, or at an older one that is still kept."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Iterator
+from heapq import merge
+from itertools import islice
+
+from orchestrator.store.mvcc.fields import fields_match
+from orchestrator.store.mvcc.machine import StateMachine
+from orchestrator.store.protocol import Get, GetReply, Range, RangeReply, Refusal, Value, fingerprint_values
+
+
+class RevisionUnavailable(Exception):
+    """The requested revision is no longer kept, or does not exist yet."""
+
+    def __init__(self, refusal: Refusal, asked: int, limit: int) -> None:
+        if refusal is Refusal.FUTURE:
+            message = f"revision {asked} is in the future: the current one is {limit}"
+        else:
+            message = f"revision {asked} is compacted: the oldest that is kept is {limit}"
+        super().__init__(message)
+        self.refusal = refusal
+        self.requested = asked
+        self.limit = limit
+
+
+def check_revision(machine: StateMachine, revision: int) -> None:
+    """Checks that ``revision`` can be read. Raises ``RevisionUnavailable`` if it is compacted or does not exist yet."""
+    if revision > machine.revision:
+        raise RevisionUnavailable(Refusal.FUTURE, revision, machine.revision)
+    if revision < machine.history.compacted:
+        raise RevisionUnavailable(Refusal.COMPACTED, revision, machine.history.compacted)
+
+
+def read_keys(machine: StateMachine, query: Get) -> GetReply:
+    if not query.revision or query.revision == machine.revision:
+        return GetReply(machine.revision, [machine.live.get(key) for key in query.keys])
+    check_revision(machine, query.revision)
+    history, live = machine.history, machine.live
+    return GetReply(query.revision, [history.value_at(key, query.revision, live.get(key)) for key in query.keys])
+
+
+def read_range(machine: StateMachine, query: Range) -> RangeReply:
+    """Reads one page of a range. The cost depends on the keys of the page, not on the rest of the range."""
+    page = _read_page(machine, query)
+    return (
+        RangeReply(page.revision, [], page.more, page.count, fingerprint_values(page.values))
+        if query.stamp_only
+        else page
+    )
+
+
+def _read_page(machine: StateMachine, query: Range) -> RangeReply:
+    revision = query.revision or machine.revision
+    check_revision(machine, revision)
+    if query.fields:
+        return _build_page(query, revision, _filter_by_fields(machine, query, revision))
+    if query.count_only:
+        return RangeReply(revision, [], count=_count_keys_at(machine, query, revision))
+    values = list(islice(_iter_values_at(machine, query, revision), query.limit + 1 if query.limit else None))
+    if not query.limit or len(values) <= query.limit:
+        return RangeReply(revision, values, count=len(values))
+    del values[query.limit :]
+    return RangeReply(revision, values, True, _count_keys_at(machine, query, revision) if query.counted else 0)
+
+
+def _iter_values_at(machine: StateMachine, query: Range, revision: int) -> Iterator[Value]:
+    """The values in the range at ``revision``, in order of their keys."""
+    live = machine.live
+    keys = machine.tree.iter_range(query.prefix, query.after, query.before)
+    if revision == machine.revision:
+        return (live[key] for key in keys)
+    history = machine.history
+    keys = merge(keys, history.iter_deleted_keys(query.prefix, query.after, query.before))
+    values = (history.value_at(key, revision, live.get(key)) for key in keys)
+    return (value for value in values if value is not None)
+
+
+def _count_keys_at(machine: StateMachine, query: Range, revision: int) -> int:
+    current_count = machine.tree.count(query.prefix, query.after, query.before)
+    if revision == machine.revision:
+        return current_count
+    return current_count - machine.history.count_growth_since(revision, query.prefix, query.after, query.before)
+
+
+def _filter_by_fields(machine: StateMachine, query: Range, revision: int) -> list[Value]:
+    """The values in the range at ``revision`` that have the fields. Only the current revision has an index for that."""
+    if revision != machine.revision:
+        return [
+            value for value in _iter_values_at(machine, query, revision) if fields_match(query.fields, value.fields)
+        ]
+    keys = machine.fields.find_keys(query.fields, query.prefix, query.after)
+    if query.before:
+        keys = keys[: bisect_left(keys, query.before)]
+    return [machine.live[key] for key in keys]
+
+
+def _build_page(query: Range, revision: int, values: list[Value]) -> RangeReply:
+    if query.count_only:
+        return RangeReply(revision, [], count=len(values))
+    more = bool(query.limit) and len(values) > query.limit
+    return RangeReply(revision, values[: query.limit] if more else values, more, len(values))

@@ -1,0 +1,31 @@
+"""The committed changes after a revision, for a reader that fetches them from time to time instead of watching."""
+
+from __future__ import annotations
+
+import msgspec
+
+from orchestrator.store.mvcc.machine import StateMachine
+from orchestrator.store.mvcc.reading import check_revision
+from orchestrator.store.protocol import ChangesSinceReply, CommittedChange, GetChangesSince
+
+MAX_CHANGES = 256
+"""The limit on changes in one reply. Building a reply takes some 0.5 ms, during which the store does nothing else."""
+MAX_BYTES = 1 << 20
+"""The maximum total size of the values in one reply. A larger value is sent alone."""
+
+_encode = msgspec.msgpack.Encoder().encode
+
+
+def read_changes_since(machine: StateMachine, query: GetChangesSince) -> ChangesSinceReply:
+    """The next changes after the query's revision. A transaction is never split. Raises ``Unreadable``."""
+    check_revision(machine, query.revision)
+    if machine.revision - query.revision < query.least:
+        return ChangesSinceReply(machine.revision, query.revision, _encode([]))
+    changes: list[CommittedChange] = []
+    size = 0
+    for record in machine.history.iter_after(query.revision):
+        if (len(changes) >= MAX_CHANGES or size >= MAX_BYTES) and record.revision != changes[-1].revision:
+            return ChangesSinceReply(machine.revision, changes[-1].revision, _encode(changes))
+        changes.append(CommittedChange(record.revision, record.at, record.deleted, record.cause, record.value))
+        size += sum(map(len, record.value.parts))
+    return ChangesSinceReply(machine.revision, machine.revision, _encode(changes))

@@ -1,0 +1,206 @@
+"""Converts the state machine to chunks of bytes and back.
+
+A snapshot has the values at the compacted revision and every change since. The history, the indexes and the keys of
+leases are computed from these. The state is captured at once (values and records never change, so a list of them
+is a copy). It is encoded chunk by chunk afterwards, while the store serves.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from typing import TypeVar
+
+import msgspec
+
+from orchestrator.store.mvcc.history import ChangeRecord, History
+from orchestrator.store.mvcc.machine import StateMachine
+from orchestrator.store.protocol import BatchReply, Change, TxnReply, Value
+from orchestrator.store.raft.config import Membership
+
+CHUNK_BYTES = 512 << 10
+"""A chunk is complete when its parts reach this size. Encoding it takes about a millisecond."""
+CHUNK_ITEMS = 1_000
+
+
+T = TypeVar("T")
+
+
+class HeadChunk(msgspec.Struct, frozen=True, array_like=True, tag=0):
+    """The first chunk: everything except keys and history."""
+
+    revision: int
+    compacted: int
+    quota_bytes: int
+    leases_granted: int
+    leases: list[tuple[int, int]]
+    """For each lease: its id, and its time to live in milliseconds."""
+    batches: list[tuple[str, BatchReply]]
+    transactions: list[tuple[str, TxnReply]]
+    order: list[str]
+    """The remembered request ids, oldest first."""
+    config: Membership = Membership()
+    """The members (none if the version that wrote the snapshot did not support groups)."""
+
+
+class ValuesChunk(msgspec.Struct, frozen=True, array_like=True, tag=1):
+    """A snapshot chunk with values as they were at the compacted revision."""
+
+    values: list[Value]
+
+
+class HistoryChunk(msgspec.Struct, frozen=True, array_like=True, tag=2):
+    """The changes after the compacted revision, in order: revision, milliseconds, and the change.
+
+    A part that stayed the same is None.
+    """
+
+    changes: list[tuple[int, int, Change]]
+
+
+class UnreadableSnapshot(Exception):
+    """The bytes are not a snapshot of Podium."""
+
+
+_encode = msgspec.msgpack.Encoder().encode
+_decoder = msgspec.msgpack.Decoder(HeadChunk | ValuesChunk | HistoryChunk)
+
+
+def dump_snapshot(machine: StateMachine) -> Iterator[bytes]:
+    """Captures the machine at the moment of the call. The chunks are encoded when they are requested."""
+    head = _build_head(machine)
+    live = list(machine.live.values())
+    return _encode_chunks(head, live, machine.history.iter_frozen_after(machine.history.compacted))
+
+
+def load_snapshot(chunks: Iterable[bytes]) -> StateMachine:
+    """Builds a state machine from the chunks of a snapshot. Raises ``UnreadableSnapshot``."""
+    loader = SnapshotLoader()
+    for chunk in chunks:
+        loader.add_chunk(chunk)
+    return loader.finish()
+
+
+class SnapshotLoader:
+    """Builds a machine chunk by chunk."""
+
+    def __init__(self) -> None:
+        self._machine = StateMachine()
+        self._head: HeadChunk | None = None
+
+    def add_chunk(self, chunk: bytes) -> None:
+        try:
+            decoded = _decoder.decode(chunk)
+        except (msgspec.MsgspecError, UnicodeDecodeError) as error:
+            raise UnreadableSnapshot(f"expected a chunk of a snapshot, found {error}") from error
+        if self._head is None and not isinstance(decoded, HeadChunk):
+            raise UnreadableSnapshot("expected the head of a snapshot first, found another chunk")
+        try:
+            self._apply_chunk(decoded)
+        except (LookupError, TypeError, ValueError) as error:
+            raise UnreadableSnapshot(f"expected what follows from the chunks before, found {error!r}") from error
+
+    def _apply_chunk(self, chunk: HeadChunk | ValuesChunk | HistoryChunk) -> None:
+        if isinstance(chunk, HeadChunk):
+            self._apply_head(chunk)
+        elif isinstance(chunk, ValuesChunk):
+            self._machine.restore(chunk.values)
+        else:
+            for revision, timestamp, change in chunk.changes:
+                self._machine.replay(revision, timestamp, change)
+
+    def finish(self) -> StateMachine:
+        if self._head is None:
+            raise UnreadableSnapshot("expected a snapshot, found no chunk")
+        self._machine.revision = self._head.revision
+        return self._machine
+
+    def _apply_head(self, head: HeadChunk) -> None:
+        self._head = head
+        machine = self._machine
+        machine.history = History(machine.live, head.compacted)
+        machine.quota_bytes = head.quota_bytes
+        machine.config = head.config
+        machine.leases.last_generated_id = head.leases_granted
+        for lease, ttl in head.leases:
+            machine.leases.restore(lease, ttl)
+        replies: dict[str, BatchReply | TxnReply] = {**dict(head.batches), **dict(head.transactions)}
+        machine.requests.restore([(request, replies[request]) for request in head.order])
+
+
+def _build_head(machine: StateMachine) -> HeadChunk:
+    remembered = machine.requests.items()
+    return HeadChunk(
+        machine.revision,
+        machine.history.compacted,
+        machine.quota_bytes,
+        machine.leases.last_generated_id,
+        [(lease.lease, lease.ttl_milliseconds) for lease in machine.leases.all()],
+        [(request, reply) for request, reply in remembered if isinstance(reply, BatchReply)],
+        [(request, reply) for request, reply in remembered if isinstance(reply, TxnReply)],
+        [request for request, _ in remembered],
+        machine.config,
+    )
+
+
+def _encode_chunks(head: HeadChunk, live: list[Value], log: Iterator[ChangeRecord]) -> Iterator[bytes]:
+    yield _encode(head)
+    records = list(log)
+    for values in _split_into_chunks(_iter_base_values(head.compacted, live, records), _value_bytes):
+        yield _encode(ValuesChunk(values))
+    for changed in _split_into_chunks(_drain_records(records), _record_bytes):
+        yield _encode(HistoryChunk([(record.revision, record.at, _record_to_change(record)) for record in changed]))
+
+
+def _iter_base_values(compacted: int, live: list[Value], records: list[ChangeRecord]) -> Iterator[Value]:
+    """The values at the compacted revision: those unchanged since, and those that a key's first change replaced."""
+    yield from (value for value in live if value.mod_revision <= compacted)
+    seen = set()
+    for record in records:
+        key = record.value.key
+        if key not in seen:
+            seen.add(key)
+            if record.previous is not None:
+                yield record.previous
+
+
+def _drain_records(records: list[ChangeRecord]) -> Iterator[ChangeRecord]:
+    """Yields and frees the records one by one. Freeing all of them at once would block the process noticeably."""
+    records.reverse()
+    while records:
+        yield records.pop()
+
+
+def _record_to_change(record: ChangeRecord) -> Change:
+    """The change that leads from the record's previous value to its value."""
+    value, previous = record.value, record.previous
+    if record.deleted:
+        return Change(value.key, None, cause=record.cause)
+    parts: tuple[bytes | None, ...] = value.parts
+    fields: dict[str, str] | None = value.fields
+    if previous is not None:
+        old = previous.parts
+        parts = tuple([None if i < len(old) and old[i] is part else part for i, part in enumerate(value.parts)])
+        fields = None if value.fields == previous.fields else value.fields
+    return Change(value.key, parts, None, fields, value.lease, record.cause)
+
+
+def _split_into_chunks(items: Iterable[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:
+    """Splits ``items`` into lists. A list ends when it reaches ``CHUNK_ITEMS`` items or ``CHUNK_BYTES`` bytes."""
+    chunk: list[T] = []
+    size = 0
+    for item in items:
+        chunk.append(item)
+        size += size_of(item)
+        if size >= CHUNK_BYTES or len(chunk) >= CHUNK_ITEMS:
+            yield chunk
+            chunk, size = [], 0
+    if chunk:
+        yield chunk
+
+
+def _value_bytes(value: Value) -> int:
+    return sum(map(len, value.parts))
+
+
+def _record_bytes(record: ChangeRecord) -> int:
+    return _value_bytes(record.value)

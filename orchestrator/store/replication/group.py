@@ -1,0 +1,49 @@
+"""What a store needs to be a member of a group: the settings, and the transport to the other members."""
+
+from __future__ import annotations
+
+from typing import Protocol
+
+import msgspec
+
+from actors import Tell
+from orchestrator.store.raft.settings import RaftSettings
+
+TICK_SECONDS = 0.02
+"""The length of a Raft tick. It is short, so that two members seldom stand for election in the same tick."""
+ELECTION_TICKS = 25
+"""A leader that is not heard for 0.5 s is replaced. Even a busy member answers well within that time."""
+HEARTBEAT_TICKS = 5
+LEASE_TICKS = 12
+"""The leader's read lease: half of ``ELECTION_TICKS``.
+
+It stays safe if the clocks of two members differ in speed by a factor of nearly two over a quarter of a second.
+"""
+
+
+class FromMember(Tell, wire_name="orchestrator.store.group.FromMember"):
+    """A message from another member, encoded by ``wire``."""
+
+    frame: bytes
+
+
+class MemberLost(Tell, wire_name="orchestrator.store.group.MemberLost"):
+    """The connection to another member broke. If that member led, a successor is elected at once."""
+
+    member: int
+
+
+class MemberTransport(Protocol):
+    """Sends messages to the other members. They may be lost, duplicated, delayed or reordered."""
+
+    def send(self, to: int, frame: bytes) -> None:
+        """Never waits and never raises. The receiving end tells its store ``FromMember(frame)``."""
+
+
+class RaftGroup(msgspec.Struct, frozen=True):
+    settings: RaftSettings
+    transport: MemberTransport
+    tick_seconds: float = TICK_SECONDS
+
+    def member_name(self, member: int) -> str:
+        return f"member-{member}"

@@ -1,0 +1,126 @@
+"""An API server without controllers, scheduler and nodes, as envtest has it.
+
+Of the controllers only those run that are part of kube-apiserver: they establish definitions and register their APIs.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+import ssl
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+from actors import Supervisor, one_for_one
+from orchestrator.api.schema import Resource
+from orchestrator.apiserver.admission.plugins import Plugin
+from orchestrator.apiserver.authentication.tokens import TokenSigner
+from orchestrator.apiserver.flags import FlagError
+from orchestrator.apiserver.http.server import HttpServer
+from orchestrator.apiserver.writes.write import Operation, Write
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.keys import Pki
+from orchestrator.cluster.placement import format_controller_part
+from orchestrator.cluster.runtime import ClusterRuntime
+from orchestrator.cluster.specs import RESTARTS, build_supervisor
+from orchestrator.pki.certificates import key_pem, make_ca, make_serving_cert, new_key
+from orchestrator.store.log.memory_log import MemoryLog
+from orchestrator.testing.envtest.flags import ApiServerFlags
+
+BUILT_IN_CONTROLLERS = ("customresourcedefinition", "apiservice-registration")
+
+
+REMOVAL_SECONDS = 0.02
+"""The delay between setting a pod's deletionTimestamp and removing the pod, in an immediate deletion. With etcd the
+removal is a second transaction, and operators use the time between the two."""
+
+
+async def _wait_for_watchers(write: Write) -> None:
+    await asyncio.sleep(REMOVAL_SECONDS)
+
+
+def _is_removed_next(write: Write) -> bool:
+    return write.marked is not None and write.change is not None and write.change.parts is None
+
+
+def _deletes_pods(operation: Operation, resource: Resource, subresource: str) -> bool:
+    return operation is Operation.DELETE and resource.plural == "pods" and not (resource.group or subresource)
+
+
+class EnvtestApiServer(ClusterRuntime):
+    """The API server for envtest. Without ``flags`` it opens no port.
+
+    A later ``EnvtestApiServer`` with the same ``memory`` finds all objects again.
+    """
+
+    plugins = (Plugin("PodRemoval", _wait_for_watchers, _deletes_pods, outside=True, concerns=_is_removed_next),)
+
+    def __init__(self, flags: ApiServerFlags | None, memory: MemoryLog, listener: socket.socket | None = None) -> None:
+        if flags is None:
+            super().__init__(ClusterConfig(nodes=0, runtime="simulated"))
+        else:
+            super().__init__(flags.cluster, pki=load_pki(flags))
+        self.memory = memory
+        self._listener = listener
+        self._server_fields = flags.server if flags else {}
+
+    async def _start_components(self) -> None:
+        components, system = self.components, self.system
+        components.server_config = replace(components.server_config, **self._server_fields)
+        self.client, self.informers = components.client, components.informers
+        await system.spawn(self._build_server_supervisor(), name="server")
+        await system.spawn(Supervisor(one_for_one, RESTARTS, self._informer_specs), name="informers")
+        await system.spawn(self._build_events_supervisor(), name="events")
+        await system.spawn(self._build_control_plane_supervisor(), name="control-plane")
+        await self._start_http_server(placed=False)
+
+    def make_door(self, *args: Any, **options: Any) -> HttpServer:
+        return super().make_door(*args, listener=self._listener, **options)
+
+    def _build_control_plane_supervisor(self) -> Supervisor:
+        return build_supervisor(
+            one_for_one,
+            *(self._build_component_spec(format_controller_part(name), name) for name in BUILT_IN_CONTROLLERS),
+        )
+
+
+def _create_serving_certificate(folder: Path, host: str) -> None:
+    """A certificate for these names, signed by an authority that nobody keeps."""
+    now = datetime.now(UTC)
+    make_serving_cert(make_ca(now), now, [host or "127.0.0.1", "localhost"]).save(folder, "apiserver")
+
+
+def load_pki(flags: ApiServerFlags) -> Pki:
+    """The keys that the flags name. Raises ``FlagError``."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.num_tickets = 0  # as in ``certs.server_context``
+    context.set_alpn_protocols(["http/1.1"])
+    client_ca, signing = "", b""
+    with _flag_errors("tls-cert-file"):
+        if flags.creates_keys and not flags.certificate.exists():
+            _create_serving_certificate(
+                flags.certificate.parent, flags.cluster.listen[0] if flags.cluster.listen else ""
+            )
+        context.load_cert_chain(flags.certificate, flags.key)
+    if flags.client_ca is not None:
+        with _flag_errors("client-ca-file"):
+            client_ca = flags.client_ca.read_text()
+            context.load_verify_locations(cadata=client_ca)
+            context.verify_mode = ssl.CERT_OPTIONAL
+    with _flag_errors("service-account-signing-key-file"):
+        signing = flags.signing_key.read_bytes() if flags.signing_key else key_pem(new_key())
+    issuer = flags.server.get("issuer", "https://kubernetes.default.svc.cluster.local")
+    return Pki(client_ca, context, TokenSigner(signing, issuer), kubeconfig="", authority=None, front_proxy=None)
+
+
+@contextmanager
+def _flag_errors(flag: str) -> Iterator[None]:
+    """Turn errors about the file that ``flag`` names into a ``FlagError`` for that flag."""
+    try:
+        yield
+    except OSError as error:  # ``ssl.SSLError`` is one
+        raise FlagError(flag, str(error)) from error

@@ -1,0 +1,115 @@
+"""The recorded changes: those of one object (``/podium/v1/history``), and those of all (``/podium/v1/timeline``).
+
+``limit`` and ``before`` (a revision) select a page of them. ``next`` in the response is the ``before`` of the next
+page; 0: there is none.
+"""
+
+from __future__ import annotations
+
+from aiohttp import web
+
+from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.timestamps import rfc3339_micro
+from orchestrator.apiserver.frontend_messages import PastChange, PastVersion, ReadHistory, ReadTimeline
+from orchestrator.apiserver.http.paths import parse_resource_path
+from orchestrator.apiserver.http.query import parse_boolean, parse_integer
+from orchestrator.apiserver.http.routing import Exchange
+from orchestrator.client.protocol import Target
+from orchestrator.ui.responses import json_response
+
+HISTORY = "/podium/v1/history"
+TIMELINE = "/podium/v1/timeline"
+DEFAULT_LIMIT = 50
+MAX_NUMBER = 2**63 - 1
+REQUEST_SECONDS = 60.0
+
+
+async def serve_history(exchange: Exchange) -> web.Response:
+    """The versions of the object at ``path``, oldest first. ``status=false`` omits changes of the status alone."""
+    request, identity = exchange.request, exchange.user
+    status = parse_boolean(request.query.get("status") or "true")
+    query = ReadHistory(
+        identity, parse_object_path(request), _parse_limit(request), status, _parse_number(request, "before")
+    )
+    history = await exchange.server.api.ask(query, REQUEST_SECONDS)
+    if history.status is not None:
+        raise errors.from_status(history.status)
+    versions = [encode_version(version) for version in history.versions]
+    return json_response({"exists": history.exists, "versions": versions, "next": history.next})
+
+
+async def serve_timeline(exchange: Exchange) -> web.Response:
+    """The changes in ``namespace`` after revision ``after``, newest first. ``components=false``: only by users."""
+    request, identity = exchange.request, exchange.user
+    if "system:unauthenticated" in identity.groups:
+        raise errors.unauthorized()
+    namespace, components = request.query.get("namespace", ""), parse_boolean(request.query.get("components") or "true")
+    query = ReadTimeline(
+        identity,
+        namespace,
+        _parse_number(request, "after"),
+        _parse_number(request, "before"),
+        _parse_limit(request),
+        components,
+    )
+    timeline = await exchange.server.api.ask(query, REQUEST_SECONDS)
+    return json_response({"changes": [_encode_change(change) for change in timeline.changes], "next": timeline.next})
+
+
+def parse_object_path(request: web.BaseRequest) -> Target:
+    """The object that the parameter ``path`` names. Raises BadRequest."""
+    parsed = parse_resource_path(request.query.get("path", ""))
+    if parsed is None or not parsed.target.name or parsed.target.subresource:
+        raise errors.bad_request("path: expected the path of an object, such as /api/v1/namespaces/default/pods/web")
+    return parsed.target
+
+
+def format_object_path(target: Target) -> str:
+    root = f"/apis/{target.group}" if target.group else "/api"
+    namespace_part = f"/namespaces/{target.namespace}" if target.namespace else ""
+    return f"{root}/{target.version}{namespace_part}/{target.resource}/{target.name}"
+
+
+def encode_version(past_version: PastVersion) -> Object:
+    """A version as JSON. ``time``, ``cause`` and ``deleted`` are omitted if they are unknown or false."""
+    version = {
+        "revision": past_version.revision,
+        "by": past_version.by,
+        "object": past_version.object,
+        "created": past_version.created,
+    }
+    optional = {
+        "time": past_version.at and rfc3339_micro(past_version.at),
+        "cause": past_version.cause,
+        "deleted": past_version.deleted,
+    }
+    return version | {name: value for name, value in optional.items() if value}
+
+
+def _encode_change(change: PastChange) -> Object:
+    target = change.target
+    return {
+        "revision": change.revision,
+        "time": rfc3339_micro(change.at),
+        "by": change.by,
+        "verb": change.verb,
+        "kind": change.kind,
+        "namespace": target.namespace,
+        "name": target.name,
+        "path": format_object_path(target),
+    }
+
+
+def _parse_limit(request: web.BaseRequest) -> int:
+    limit = _parse_number(request, "limit", DEFAULT_LIMIT)
+    if limit < 1:
+        raise errors.bad_request("limit: must be greater than 0")
+    return limit
+
+
+def _parse_number(request: web.BaseRequest, name: str, default: int = 0) -> int:
+    number = parse_integer(request.query.get(name) or str(default))
+    if not 0 <= number <= MAX_NUMBER:
+        raise errors.bad_request(f"{name}: must be greater than 0 and less than 2^63")
+    return number

@@ -1,0 +1,106 @@
+"""Rules that a CustomResourceDefinition may not have. The figures are those of kube-apiserver 1.37."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from orchestrator.api.custom.schema_validation import is_cost_error, validate_schema
+from orchestrator.apimachinery.field import Path
+
+AT = Path("schema")
+ADVICE = (
+    "(try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, maps, and strings are"
+    " declared)"
+)
+
+
+def told(schema: dict[str, Any], **rule: Any) -> list[str]:
+    """What is wrong with a rule on a field of this schema, without the path of the field."""
+    given = {"rule": "true", **rule}
+    root = {"type": "object", "properties": {"a": {**schema, "x-kubernetes-validations": [given]}}}
+    place = "schema.properties[a].x-kubernetes-validations[0]."
+    return [str(each).removeprefix(place) for each in validate_schema(root, AT)]
+
+
+@pytest.mark.parametrize(
+    ("rule", "fault"),
+    [
+        ({"rule": " "}, "rule: Required value: rule is not specified"),
+        ({"message": " "}, 'message: Invalid value: " ": must be non-empty if specified'),
+        ({"message": "a\nb"}, 'message: Invalid value: "a\\nb": must not contain line breaks'),
+        ({"rule": "1 ==\n1"}, "message: Required value: message must be specified if rule contains line breaks"),
+        (
+            {"reason": "Other"},
+            'reason: Unsupported value: "Other": supported values: "FieldValueDuplicate", "FieldValueForbidden", '
+            '"FieldValueInvalid", "FieldValueRequired"',
+        ),
+        ({"fieldPath": ".nothing"}, 'fieldPath: Invalid value: ".nothing": must be a valid path'),
+        (
+            {"rule": "self + 1 < 2", "messageExpression": "1"},
+            'messageExpression: Invalid value: {"Rule":"self + 1 \\u003c 2","Message":"","MessageExpression":"1",'
+            '"Reason":null,"FieldPath":"","OptionalOldSelf":null}: messageExpression must evaluate to a string',
+        ),
+        (
+            {"optionalOldSelf": True},
+            "optionalOldSelf: Invalid value: true: may not be set if oldSelf is not used in rule",
+        ),
+    ],
+)
+def test_faults(rule: dict[str, Any], fault: str) -> None:
+    assert told({"type": "integer"}, **rule) == [fault]
+
+
+def test_a_rule_gives_a_bool() -> None:
+    [said] = told({"type": "integer"}, rule="self")
+    assert said.endswith("}: cel expression must evaluate to a bool")
+
+
+def test_old_items_of_a_list_are_known_only_by_their_keys() -> None:
+    item = {"type": "object", "properties": {"k": {"type": "string"}}, "required": ["k"]}
+    item["x-kubernetes-validations"] = [{"rule": "self == oldSelf"}]  # type: ignore[assignment]
+    items = {"type": "array", "maxItems": 2, "items": item}
+    keyed = {**items, "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["k"]}
+    [said] = validate_schema({"type": "object", "properties": {"a": items}}, AT)
+    where = "oldSelf cannot be used on the uncorrelatable portion of the schema within schema.properties[a]"
+    assert str(said).endswith(f'rule: Invalid value: "self == oldSelf": {where}')
+    assert validate_schema({"type": "object", "properties": {"a": keyed}}, AT) == []
+
+
+@pytest.mark.parametrize(
+    ("schema", "rule", "factor"),
+    [
+        ({"type": "array", "items": {"type": "string"}}, "self.all(a, self.exists_one(b, a == b))", "more than 100x"),
+        (
+            {"type": "array", "maxItems": 10, "items": {"type": "string"}},
+            "self.all(a, self.exists_one(b, a == b))",
+            "3.1x",
+        ),
+        (
+            {"type": "array", "maxItems": 10, "items": {"type": "string", "maxLength": 99}},
+            "self.all(a, self.exists_one(b, a == b))",
+            "",
+        ),
+        ({"type": "string"}, "self.matches('^[a-z]+$') && self.matches('^[a-z0-9]+$') && self != ''", ""),
+        ({"type": "string"}, "!format.dns1123Label().validate(self).hasValue()", "1.006634x"),
+    ],
+)
+def test_a_rule_that_could_cost_too_much(schema: dict[str, Any], rule: str, factor: str) -> None:
+    found = [each for each in told(schema, rule=rule) if each.startswith("rule: Forbidden: estimated")]
+    assert found == (
+        [f"rule: Forbidden: estimated rule cost exceeds budget by factor of {factor} {ADVICE}"] if factor else []
+    )
+
+
+def test_rules_that_could_cost_too_much_together() -> None:
+    rule = {"rule": "self.all(x, x.contains('abc'))"}
+    names = {"type": "array", "maxItems": 29, "items": {"type": "string"}, "x-kubernetes-validations": [rule]}
+    found = validate_schema({"type": "object", "properties": {f"f{number}": names for number in range(12)}}, AT)
+    assert [each.field for each in found[-5:]] == [
+        *(f"schema.properties[f{number}].x-kubernetes-validations[0].rule" for number in range(4)),
+        "schema",
+    ]
+    what = "x-kubernetes-validations estimated rule cost total for entire OpenAPIv3 schema"
+    assert found[-1].detail.startswith(f"{what} exceeds budget by factor of 1.")
+    assert not any(map(is_cost_error, found))

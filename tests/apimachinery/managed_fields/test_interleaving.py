@@ -1,0 +1,25 @@
+"""Merged lists have structured-merge-diff's order."""
+
+from __future__ import annotations
+
+import pytest
+
+from orchestrator.apimachinery.managed_fields.interleaving import interleave
+
+
+@pytest.mark.parametrize(
+    ("live", "applied", "merged"),
+    [
+        ("", "AB", "AB"),
+        ("ab", "", "ab"),
+        ("abc", "CA", "bCA"),
+        ("abc", "AXC", "AbXC"),
+        ("axb", "BA", "xBA"),
+    ],
+)
+def test_shared_elements_keep_the_applied_order_and_live_ones_precede_their_successor(
+    live: str, applied: str, merged: str
+) -> None:
+    wanted = dict.fromkeys(applied.lower())
+    found = interleave([(one, one) for one in live], list(wanted), str.upper, wanted)
+    assert "".join(found) == merged

@@ -1,0 +1,55 @@
+"""Service account tokens, and the cache of verified ones."""
+
+from __future__ import annotations
+
+import jwt
+import pytest
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+
+from orchestrator.apiserver.authentication import tokens
+from orchestrator.apiserver.authentication.tokens import InvalidToken, TokenClaims, TokenSigner
+from orchestrator.pki.certificates import key_pem, new_key
+
+CLAIMS = TokenClaims("default", "web", "1", audiences=("api",), id="t")
+
+
+def test_a_token_is_verified_once_and_still_expires() -> None:
+    signer = TokenSigner(key_pem(new_key()), "https://issuer")
+    token = signer.sign(CLAIMS, 100, 200)
+    assert signer.read(token, 100) is signer.read(token, 199)
+    for now, why in ((200, "has expired"), (99, "not yet valid")):
+        with pytest.raises(InvalidToken, match=why):
+            signer.read(token, now)
+
+
+def test_a_wrong_token_is_refused_each_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(tokens, "MAX_VERIFIED", 2)
+    signer = TokenSigner(key_pem(new_key()), "https://issuer")
+    good = [signer.sign(CLAIMS, 100, 200 + number) for number in range(3)]
+    forged = TokenSigner(key_pem(new_key()), "https://issuer").sign(CLAIMS, 100, 200)
+    for _ in range(2):
+        with pytest.raises(InvalidToken, match="Signature verification failed"):
+            signer.read(forged, 150)
+        assert all(signer.read(token, 150) == CLAIMS for token in good)
+
+
+KEYS = {
+    "ES256": lambda: ec.generate_private_key(ec.SECP256R1()),
+    "ES384": lambda: ec.generate_private_key(ec.SECP384R1()),
+    "RS256": lambda: rsa.generate_private_key(65537, 2048),
+}
+
+
+@pytest.mark.parametrize("algorithm", KEYS)
+def test_keys_of_each_type_sign(algorithm: str) -> None:
+    key = KEYS[algorithm]()
+    signer = TokenSigner(
+        key.private_bytes(Encoding.PEM, PrivateFormat.TraditionalOpenSSL, NoEncryption()), "https://issuer"
+    )
+    token = signer.sign(CLAIMS, 100, 200)
+    assert signer.read(token, 150) == CLAIMS
+    [public] = signer.jwks()["keys"]
+    assert (public["alg"], public["kid"]) == (algorithm, jwt.get_unverified_header(token)["kid"])
+    assert jwt.PyJWK(public).key == key.public_key()
+    assert signer.discovery_document()["id_token_signing_alg_values_supported"] == [algorithm]

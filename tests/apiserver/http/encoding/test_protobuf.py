@@ -1,0 +1,66 @@
+"""Answers for clients that accept nothing but protobuf."""
+
+from __future__ import annotations
+
+import json
+import struct
+from typing import Any
+
+import pytest
+
+from orchestrator.api.codec import protobuf
+from orchestrator.api.codec.protobuf import decode_message
+from orchestrator.api.custom.definition import build_served_resources
+from orchestrator.api.schema import load_schema
+from orchestrator.apiserver.http.encoding.negotiation import PROTOBUF, parse_media_type
+from orchestrator.apiserver.http.encoding.protobuf import has_protobuf
+from tests.api.custom.definitions import definition
+from tests.apiserver.harness import config_map
+from tests.apiserver.http.test_server import door
+
+pytestmark = pytest.mark.real_loop
+MAPS = "/api/v1/namespaces/default/configmaps"
+BINARY = {"Accept": PROTOBUF}
+
+
+async def test_objects_lists_and_errors_are_messages() -> None:
+    async with door() as session:
+        async with session.post(MAPS, json=config_map("a", x="1"), headers=BINARY) as response:
+            assert (response.status, response.headers["Content-Type"]) == (201, PROTOBUF)
+            assert protobuf.decode(await response.read())["data"] == {"x": "1"}
+        async with session.get(MAPS, headers=BINARY) as response:
+            listed = protobuf.decode(await response.read())
+        assert (listed["kind"], [item["metadata"]["name"] for item in listed["items"]]) == ("ConfigMapList", ["a"])
+        async with session.get(f"{MAPS}/none", headers=BINARY) as response:
+            assert (response.status, protobuf.decode(await response.read())["reason"]) == (404, "NotFound")
+
+
+async def test_watch_events_are_frames() -> None:
+    async with door() as session:
+        await session.post(MAPS, json=config_map("a", x="1"))
+        initial = "sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true"
+        async with session.get(f"{MAPS}?watch=1&timeoutSeconds=1&{initial}", headers=BINARY) as response:
+            assert response.headers["Content-Type"] == f"{PROTOBUF};stream=watch"
+            events = [await next_event(response.content) for _ in range(2)]
+    assert [(kind, obj["metadata"].get("name")) for kind, obj in events] == [("ADDED", "a"), ("BOOKMARK", None)]
+
+
+async def next_event(content: Any) -> tuple[str, Any]:
+    [size] = struct.unpack(">I", await content.readexactly(4))
+    event = decode_message(await content.readexactly(size), load_schema().type("", "v1", "WatchEvent"))
+    return event["type"], event["object"]
+
+
+async def test_json_is_preferred_and_tables_have_no_message() -> None:
+    async with door() as session:
+        async with session.get(MAPS, headers={"Accept": f"{PROTOBUF},application/json"}) as response:
+            assert json.loads(await response.read())["kind"] == "ConfigMapList"
+        table = {"Accept": f"{PROTOBUF};as=Table;g=meta.k8s.io;v=v1"}
+        async with session.get(MAPS, headers=table) as response:
+            assert response.status == 406
+
+
+def test_of_custom_objects_only_the_metadata_has_a_message() -> None:
+    resource = build_served_resources(definition())[0]
+    assert has_protobuf(resource, parse_media_type(f"{PROTOBUF};as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"))
+    assert not has_protobuf(resource, parse_media_type(PROTOBUF))

@@ -1,0 +1,93 @@
+"""Long responses are complete, and other tasks run while they are encoded."""
+
+from __future__ import annotations
+
+import asyncio
+import gzip
+from collections.abc import Callable
+from typing import Any
+
+import orjson
+import pytest
+
+from orchestrator.api.schema import load_schema
+from orchestrator.apimachinery.encoded import encode
+from orchestrator.apiserver.http.encoding.json_cache import JsonCache, to_json
+from orchestrator.apiserver.http.encoding.negotiation import JSON, MediaType
+from orchestrator.apiserver.http.encoding.responses import (
+    GZIP_FROM_BYTES,
+    LIST_ITEMS,
+    ResponseFormat,
+    build_http_response,
+)
+from orchestrator.apiserver.http.encoding.tables import partial_of
+from orchestrator.client.protocol import Response
+
+ITEMS = LIST_ITEMS * 10 + 1
+
+
+def listing() -> Response:
+    data = {"x": "y" * 500}
+    names = [f"c-{number}" for number in range(ITEMS)]
+    maps = [{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": data} for name in names]
+    return Response(200, 7, items=[encode(obj, 7) for obj in maps])
+
+
+class Machine:
+    """Counts the functions that are run in a thread."""
+
+    def __init__(self) -> None:
+        self.blocked = 0
+
+    async def blocking(self, function: Callable[..., bytes], *args: Any) -> bytes:
+        self.blocked += 1
+        return function(*args)
+
+
+async def written(view: ResponseFormat, machine: Machine) -> tuple[Any, int]:
+    """The body of the response, and how often another task ran meanwhile."""
+    turns = 0
+
+    async def other() -> None:
+        nonlocal turns
+        while True:
+            turns += 1
+            await asyncio.sleep(0)
+
+    resource = load_schema().resource("", "v1", "configmaps")
+    assert resource is not None
+    task = asyncio.create_task(other())
+    made = await build_http_response(listing(), view, resource, JsonCache(), 0.0, machine.blocking)
+    task.cancel()
+    assert isinstance(made.body, bytes)
+    packed = made.headers.get("Content-Encoding") == "gzip"
+    return orjson.loads(gzip.decompress(made.body) if packed else made.body), turns
+
+
+@pytest.mark.parametrize("form", ["", "Table"])
+async def test_a_list_is_written_in_pieces_and_is_whole(form: str) -> None:
+    machine = Machine()
+    body, turns = await written(ResponseFormat(MediaType(JSON, {"as": form, "v": "v1"} if form else {})), machine)
+    found = [row["object"]["metadata"]["name"] for row in body["rows"]] if form else None
+    assert (found or [item["metadata"]["name"] for item in body["items"]]) == [f"c-{n}" for n in range(ITEMS)]
+    assert turns >= ITEMS // LIST_ITEMS
+    assert machine.blocked == 0
+
+
+async def test_a_large_answer_is_compressed_beside_the_loop() -> None:
+    machine = Machine()
+    body, _ = await written(ResponseFormat(MediaType(JSON, {}), gzip=True), machine)
+    assert len(orjson.dumps(body)) > GZIP_FROM_BYTES
+    assert len(body["items"]) == ITEMS
+    assert machine.blocked == 1
+
+
+def test_the_metadata_alone_has_the_same_bytes_as_in_the_object() -> None:
+    """Clients compare ``fieldsV1`` as text."""
+    fields = {"f:spec": {"f:replicas": {}, "f:paused": {}}, "f:metadata": {}}
+    metadata = {"name": "web", "managedFields": [{"manager": "me", "fieldsV1": fields}]}
+    encoded = encode({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": {}}, 7)
+    alone = orjson.dumps(partial_of(encoded))
+    shared = alone[alone.index(b'"metadata":') : -1]
+    assert b'"resourceVersion":"7"' in shared
+    assert shared in to_json(encoded)

@@ -1,0 +1,56 @@
+"""What the subresources of a CertificateSigningRequest may change."""
+
+from __future__ import annotations
+
+import base64
+from typing import Any
+
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.protocol import Options, PatchType
+from orchestrator.pki.certificates import new_key
+from tests.apiserver.harness import body_of, start_api_server
+
+CSR = "certificatesigningrequests"
+CONDITION = {"type": "ApprovalPatch", "status": "True", "reason": "e2e"}
+
+
+def signing_request() -> Object:
+    made = x509.CertificateSigningRequestBuilder().subject_name(x509.Name([])).sign(new_key(), hashes.SHA256())
+    text = base64.b64encode(made.public_bytes(serialization.Encoding.PEM)).decode()
+    spec = {"request": text, "signerName": "example.com/signer", "usages": ["client auth"]}
+    return {"metadata": {"name": "r"}, "spec": spec}
+
+
+@pytest.mark.parametrize("kind", list(PatchType))
+async def test_a_patch_of_the_approval_adds_its_condition_and_keeps_the_rest_of_the_status(kind: PatchType) -> None:
+    async with start_api_server() as api:
+        assert (await api.create(CSR, signing_request())).code == 201
+        issued = {"status": {"certificate": base64.b64encode(b"-----BEGIN CERTIFICATE-----").decode()}}
+        assert (await api.patch(CSR, "r", issued, subresource="status")).code == 200
+        document: Any = {"status": {"conditions": [CONDITION]}}
+        if kind is PatchType.JSON:
+            document = [{"op": "replace", "path": "/status", "value": {"conditions": [CONDITION]}}]
+        if kind is PatchType.APPLY:
+            document = {"apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest", **document}
+        options = Options(field_manager="e2e")
+        answer = await api.patch(CSR, "r", document, kind, subresource="approval", options=options)
+        status = body_of(answer)["status"]
+        assert (answer.code, [one["reason"] for one in status["conditions"]]) == (200, ["e2e"])
+        assert status["certificate"] == issued["status"]["certificate"]
+        assert (await api.get(CSR, "r"))["status"] == status
+
+
+async def test_the_spec_is_stored_without_a_manager() -> None:
+    applied = {"apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest", **signing_request()}
+    async with start_api_server() as api:
+        created = await api.create(CSR, {**applied, "metadata": {"name": "created"}})
+        first, second = [
+            await api.patch(CSR, "r", applied, PatchType.APPLY, options=Options(field_manager="me")) for _ in range(2)
+        ]
+        assert "managedFields" not in body_of(created)["metadata"] | body_of(first)["metadata"]
+        assert (first.code, second.code) == (201, 200)
+        assert body_of(second)["spec"]["request"] == applied["spec"]["request"]

@@ -1,0 +1,259 @@
+"""A write from a template stores the same bytes as one that takes all stages."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from actors.clock import LoopClock
+from orchestrator.apimachinery.timestamps import rfc3339, rfc3339_micro
+from orchestrator.apiserver.config import ServerConfig
+from orchestrator.apiserver.writes.template_cache import WriteTemplateCache
+from orchestrator.client.protocol import PatchType, Response, Verb
+from orchestrator.store.protocol import Range, RangeReply
+from tests.apiserver.harness import ApiServerHarness, body_of, pod, request, start_api_server
+from tests.apiserver.writes.generated import Writers, ended, event, status
+
+
+class FromTheSameMoment(LoopClock):
+    """Wall time begins at the same moment in each cluster."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        began = self.monotonic()
+        self.time = lambda: 1_767_225_600.0 + self.monotonic() - began
+
+
+async def stored(seed: int, writes: int, *, reuse: bool) -> tuple[list[Any], dict[int, int], int]:
+    """The content of the store after ``writes`` writes, the number of responses by status code, and how many writes
+    used a template."""
+    hits = 0
+    finish = WriteTemplateCache.apply_template
+
+    def counted(self: WriteTemplateCache, write: Any) -> bool:
+        nonlocal hits
+        found = finish(self, write)
+        hits += found
+        return found
+
+    WriteTemplateCache.apply_template = counted  # type: ignore[method-assign]
+    try:
+        async with start_api_server(ServerConfig(reuse_equal_writes=reuse), clock=FromTheSameMoment()) as api:
+            writers = Writers(api, seed)
+            await writers.write(writes)
+            reply: RangeReply = await api.system.ref("store").ask(Range(""))
+    finally:
+        WriteTemplateCache.apply_template = finish  # type: ignore[method-assign]
+    return [(value.key, value.parts, value.mod_revision, value.fields) for value in reply.values], writers.codes, hits
+
+
+async def differences(seed: int, writes: int) -> None:
+    without, codes, none = await stored(seed, writes, reuse=False)
+    found, codes_with, hits = await stored(seed, writes, reuse=True)
+    assert (codes_with, none) == (codes, 0)
+    assert hits > writes / 10
+    for left, right in zip(found, without, strict=True):
+        assert left == right
+
+
+@pytest.mark.parametrize("seed", range(2))
+async def test_generated_writes_store_the_same_bytes_with_and_without_templates(seed: int) -> None:
+    await differences(seed, 150)
+
+
+@pytest.mark.slow
+async def test_ten_thousand_generated_writes_store_the_same_bytes() -> None:
+    for seed in range(100, 110):
+        await differences(seed, 1000)
+
+
+@pytest.fixture
+def hits(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The names of what was made from a template."""
+    names: list[str] = []
+    finish = WriteTemplateCache.apply_template
+
+    def counted(self: WriteTemplateCache, write: Any) -> bool:
+        found = finish(self, write)
+        if found:
+            names.append(write.name)
+        return found
+
+    monkeypatch.setattr(WriteTemplateCache, "apply_template", counted)
+    return names
+
+
+async def reported(api: ApiServerHarness, name: str, address: str, **more: Any) -> Response:
+    """The answer to the first status that a kubelet reports of a new pod."""
+    made = body_of(await api.create("pods", pod(name)))["metadata"]
+    body = {
+        "metadata": {"uid": made["uid"], "resourceVersion": made["resourceVersion"]},
+        "status": status(made["uid"], address, **more),
+    }
+    return await api.patch("pods", name, body, subresource="status")
+
+
+async def test_pods_of_one_template_share_theirs_whatever_their_addresses(hits: list[str]) -> None:
+    async with start_api_server() as api:
+        for number in (2, 20, 200, 250):
+            answer = await reported(api, f"p{number}", f"10.64.{number}.9")
+            entry = next(e for e in body_of(answer)["metadata"]["managedFields"] if e.get("subresource") == "status")
+            assert f'k:{{"ip":"10.64.{number}.9"}}' in entry["fieldsV1"]["f:status"]["f:podIPs"]
+        assert hits == ["p200", "p250"]
+
+
+async def test_the_last_reports_of_deleted_pods_share_a_template(hits: list[str]) -> None:
+    async def tell(api: ApiServerHarness, metadata: Any, new: dict[str, Any]) -> Any:
+        asked = {name: metadata[name] for name in ("uid", "resourceVersion")}
+        return await api.patch("pods", metadata["name"], {"metadata": asked, "status": new}, subresource="status")
+
+    async with start_api_server() as api:
+        names = [f"p{number}" for number in range(5)]
+        for name in names:
+            made = body_of(await api.create("pods", pod(name, nodeName="node-1")))["metadata"]
+            await tell(api, made, status(made["uid"], f"10.64.{name[1]}.9"))
+        hits.clear()
+        for name in names:
+            deleted = body_of(await api.delete("pods", name))["metadata"]
+            last = body_of(await tell(api, deleted, ended(deleted["uid"], f"10.64.{name[1]}.9")))
+            [container] = last["status"]["containerStatuses"]
+            assert container["state"]["terminated"]["containerID"] == f"sim://{deleted['uid']}.c.0"
+            assert last["status"]["podIP"] == f"10.64.{name[1]}.9"
+            entry = next(e for e in last["metadata"]["managedFields"] if e.get("subresource") == "status")
+            assert f'k:{{"ip":"10.64.{name[1]}.9"}}' in entry["fieldsV1"]["f:status"]["f:podIPs"]
+        assert hits == names[2:]
+
+
+@pytest.mark.parametrize(
+    ("more", "code"), [({"podIP": 7}, 422), ({"containerStatuses": 3}, 422), ({"podIP": "no address"}, 200)]
+)
+async def test_a_fault_in_a_status_is_reported_after_a_good_one(more: dict[str, Any], code: int) -> None:
+    async with start_api_server() as api:
+        for name in ("good", "better", "best"):
+            await reported(api, name, "10.0.0.7")
+        assert (await reported(api, "other", "10.0.0.7", **more)).code == code
+
+
+async def test_a_status_for_another_pod_of_the_same_name_is_refused(hits: list[str]) -> None:
+    async with start_api_server() as api:
+        await reported(api, "a", "10.0.0.7")
+        await reported(api, "c", "10.0.0.9")
+        made = body_of(await api.create("pods", pod("b")))["metadata"]
+        for wrong in ({"uid": "another"}, {"resourceVersion": "1"}):
+            body = {"metadata": {key: made[key] for key in ("uid", "resourceVersion")} | wrong}
+            answer = await api.patch("pods", "b", body | {"status": status("x", "10.0.0.8")}, subresource="status")
+            assert answer.code in (409, 422)
+        assert hits == []
+
+
+async def test_a_pod_that_differs_takes_all_stages(hits: list[str]) -> None:
+    async with start_api_server() as api:
+        await api.create("pods", pod())
+        await api.create("pods", pod())
+        assert (await api.create("pods", pod(containers=[]))).code == 422
+        assert hits == []
+
+
+async def test_a_template_ends_when_an_object_changes_that_admission_looks_at(hits: list[str]) -> None:
+    async with start_api_server() as api:
+        for name in ("one", "two"):
+            await api.create("pods", pod())
+            await api.create("pods", pod())
+            assert hits == []
+            await api.create("namespaces", {"metadata": {"name": name}})
+        await api.create("pods", pod())
+        await api.create("pods", pod())
+        assert hits == []
+        third = body_of(await api.create("pods", pod()))
+        assert hits == [third["metadata"]["name"]]
+
+
+async def test_a_pod_is_bound_from_a_template_only_under_its_own_name_and_uid(hits: list[str]) -> None:
+    async with start_api_server() as api:
+        made = [body_of(await api.create("pods", pod())) for _ in range(5)]
+        names = [each["metadata"]["name"] for each in made]
+        hits.clear()
+        codes = []
+        for number, uid in enumerate(("", "", "", "another", made[4]["metadata"]["uid"])):
+            name = names[number]
+            metadata = {"name": name} | ({"uid": uid} if uid else {})
+            body = {"metadata": metadata, "target": {"name": f"node-{number}"}}
+            asked = request(Verb.CREATE, "pods", name, body=body, subresource="binding")
+            codes.append((await api.ask(asked)).code)
+        assert codes == [201, 201, 201, 409, 201]
+        assert hits == [names[2]]
+        bound = [(await api.get("pods", name))["spec"].get("nodeName") for name in names]
+        assert bound == ["node-0", "node-1", "node-2", None, "node-4"]
+        found = await api.list("pods", field_selector="spec.nodeName=node-2")
+        assert [each.decode()["metadata"]["name"] for each in found.items or ()] == [names[2]]
+
+
+async def test_a_merge_patch_of_another_form_takes_all_stages(hits: list[str]) -> None:
+    async with start_api_server() as api:
+        await reported(api, "a", "10.0.0.7")
+        await reported(api, "c", "10.0.0.9")
+        await api.create("pods", pod("b"))
+        patch = {"status": status("x", "10.0.0.8")}
+        for kind in (PatchType.STRATEGIC, PatchType.MERGE):
+            answer = await api.patch("pods", "b", patch, kind, subresource="status")
+            assert body_of(answer)["status"]["podIP"] == "10.0.0.8"
+        assert hits == []
+
+
+async def test_renewals_of_leases_share_a_template(hits: list[str]) -> None:
+    async with start_api_server(clock=FromTheSameMoment()) as api:
+
+        async def renew(name: str, *, moment: str = "", **more: Any) -> Response:
+            moment = moment or rfc3339_micro(api.system.clock.time())
+            return await api.patch("leases", name, {"spec": {"renewTime": moment}, **more})
+
+        names = ["n1", "n20", "n300", "n4000"]
+        for name in names:
+            owner = {"apiVersion": "v1", "kind": "Node", "name": name, "uid": f"uid-{name:>5}"}
+            metadata = {"name": name, "ownerReferences": [owner]}
+            await api.create("leases", {"metadata": metadata, "spec": {"holderIdentity": f"{name}.example"}})
+        for _ in range(2):
+            moments = [body_of(await renew(name))["spec"]["renewTime"] for name in names]
+            for name, moment in zip(names, moments, strict=True):
+                assert (await api.get("leases", name))["spec"] == {
+                    "holderIdentity": f"{name}.example",
+                    "renewTime": moment,
+                }
+        assert hits[:2] == ["n300", "n4000"]
+        entries = (await api.get("leases", "n300"))["metadata"]["managedFields"]
+        assert 'k:{"uid":"uid- n300"}' in entries[0]["fieldsV1"]["f:metadata"]["f:ownerReferences"]
+        hits.clear()
+        second = rfc3339_micro(api.system.clock.time())[:19]
+        for wrong in (f"{second}.12345Z", f"{second}", "soon", f"{second}.123456+01:00"):
+            await renew("n1", moment=wrong)
+        await renew("n1", metadata={"labels": {"a": "b"}})
+        assert hits == []
+        assert (await renew("n1", moment="soon")).code == 422
+
+
+async def test_a_template_of_renewals_outlives_the_second_in_which_it_was_made(hits: list[str]) -> None:
+    async with start_api_server(clock=FromTheSameMoment()) as api:
+        await api.create("leases", {"metadata": {"name": "n1"}, "spec": {"holderIdentity": "n1"}})
+        for count in range(6):
+            await api.system.clock.sleep(10.0)
+            now = api.system.clock.time()
+            await api.patch("leases", "n1", {"spec": {"renewTime": rfc3339_micro(now)}})
+            lease = await api.get("leases", "n1")
+            assert lease["spec"]["renewTime"] == rfc3339_micro(now)
+            assert [entry["time"] for entry in lease["metadata"]["managedFields"]] == [rfc3339(now)]
+            assert len(hits) == max(0, count - 2)
+
+
+async def test_events_about_several_objects_share_a_template(hits: list[str]) -> None:
+    async with start_api_server() as api:
+        for number in (1, 20, 300, 4000):
+            await api.create("events", event(f"e{number}", f"web-{number}"))
+        assert hits == ["e300", "e4000"]
+        assert (await api.create("events", event("a/b", "web-4"))).code == 422
+        assert (await api.create("events", event("e1", "web-1"))).code == 409
+        found = await api.get("events", "e300")
+        assert found["involvedObject"]["uid"] == "uid-web-300"
+        assert found["message"] == "assigned default/web-300"
+        listed = await api.list("events", field_selector="involvedObject.name=web-20")
+        assert [item.decode()["metadata"]["name"] for item in listed.items or ()] == ["e20"]

@@ -1,0 +1,37 @@
+from __future__ import annotations
+
+import os
+from pathlib import Path
+from typing import IO
+
+import pytest
+
+from orchestrator.cli.errors import CommandError
+from orchestrator.cli.verb.containers.exec import parse_exit_code, read_input
+
+
+def test_exec_returns_the_exit_code_of_the_command() -> None:
+    causes = [{"reason": "ExitCode", "message": "3"}]
+    assert parse_exit_code({"status": "Success"}) == 0
+    assert parse_exit_code({"status": "Failure", "reason": "NonZeroExitCode", "details": {"causes": causes}}) == 3
+
+
+def test_a_command_that_could_not_be_run_is_an_error() -> None:
+    with pytest.raises(CommandError, match="no such program"):
+        parse_exit_code({"status": "Failure", "message": "no such program"})
+
+
+@pytest.mark.real_loop
+async def test_input_is_read_from_files_pipes_and_devices(tmp_path: Path) -> None:
+    async def read(source: IO[bytes]) -> bytes:
+        return b"".join([chunk async for chunk in read_input(source)])
+
+    (tmp_path / "file").write_bytes(b"a\n" * 40_000)
+    with (tmp_path / "file").open("rb") as file:
+        assert await read(file) == b"a\n" * 40_000
+    with os.fdopen(os.open("/dev/null", os.O_RDONLY), "rb") as null:
+        assert await read(null) == b""
+    out, into = os.pipe()
+    os.write(into, b"piped")
+    os.close(into)
+    assert await read(os.fdopen(out, "rb")) == b"piped"

@@ -1,0 +1,32 @@
+"""What executes rules is created only for a cluster that has some."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from orchestrator.cluster.network.nftables_rules import RULES_DIRECTORY, LazyRulesWriter
+
+
+class Recorded:
+    def __init__(self) -> None:
+        self.every: list[list[str]] = []
+
+    async def put(self, wanted: list[str]) -> None:
+        self.every.append(wanted)
+
+
+async def test_it_is_created_with_the_first_rule(tmp_path: Path) -> None:
+    made: list[Recorded] = []
+    late = LazyRulesWriter(tmp_path, lambda: made.append(Recorded()) or made[0])
+    await late.install_rules([])
+    assert made == []
+    for wanted in (["rule"], []):
+        await late.install_rules(wanted)
+    assert made[0].every == [["rule"], []]
+
+
+async def test_it_is_created_for_what_a_killed_daemon_has_left(tmp_path: Path) -> None:
+    (tmp_path / RULES_DIRECTORY).mkdir()
+    recorded = Recorded()
+    await LazyRulesWriter(tmp_path, lambda: recorded).install_rules([])
+    assert recorded.every == [[]]

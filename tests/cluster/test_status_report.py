@@ -1,0 +1,27 @@
+from __future__ import annotations
+
+from orchestrator.cli.status_view import render_status
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.runtime import ClusterRuntime
+from orchestrator.cluster.status_report import StatusReportBuilder, find_nodes_under_pressure
+
+
+async def test_a_report_has_the_node_counts_and_every_actor() -> None:
+    async with ClusterRuntime(ClusterConfig(nodes=2, runtime="simulated")) as cluster:
+        await cluster.system.clock.sleep(2.0)
+        report = StatusReportBuilder(cluster.system, cluster.store, cluster.client, cluster.system.clock)
+        found = await report()
+        assert found["nodes"] == {"ready": 2, "total": 2}
+        assert {branch["name"] for branch in found["tree"]["children"]} >= {"server", "control-plane", "nodes"}
+        lines = render_status(found, 100)
+        assert "2 nodes" in lines[0]
+        assert any("scheduler" in line for line in lines)
+
+
+def test_a_node_that_runs_out_of_disk_space_is_named() -> None:
+    conditions = [
+        {"type": "MemoryPressure", "status": "False", "message": "kubelet has sufficient memory available"},
+        {"type": "DiskPressure", "status": "True", "message": "kubelet has disk pressure"},
+    ]
+    nodes = [{"metadata": {"name": "one"}, "status": {"conditions": conditions}}, {"metadata": {"name": "two"}}]
+    assert find_nodes_under_pressure(nodes) == [{"name": "one", "message": "kubelet has disk pressure"}]

@@ -1,0 +1,97 @@
+"""Small pages that are in use are merged into large ones in place; others stay."""
+
+from __future__ import annotations
+
+import ctypes
+import mmap
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from orchestrator.daemon.memory.large_pages import (
+    GROWTH_BYTES,
+    LARGE_PAGE_BYTES,
+    MADV_COLLAPSE,
+    MIN_BYTES,
+    LargePages,
+    resident_bytes,
+)
+
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="large pages are asked for on Linux only")
+PAGES = 24
+FILLED = bytes(range(256)) * (mmap.PAGESIZE // 256)
+
+
+@pytest.fixture
+def memory() -> Iterator[mmap.mmap]:
+    with mmap.mmap(-1, PAGES * LARGE_PAGE_BYTES, mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS) as memory:
+        yield memory
+
+
+def joined(pages: LargePages) -> int:
+    """Merge everything that can be merged in this process. Returns how many pages were tried."""
+    total = 0
+    while found := pages.merge():
+        total += found
+    return total
+
+
+def large_bytes() -> int:
+    """Memory of this process on large pages."""
+    rows = dict(line.split(":") for line in Path("/proc/self/smaps_rollup").read_text().splitlines()[1:])
+    return int(rows["AnonHugePages"].split()[0]) * 1024
+
+
+def test_merged_memory_lies_on_large_pages(memory: mmap.mmap) -> None:
+    pages = LargePages()
+    joined(pages)
+    memory[:] = b"\1" * len(memory)
+    before = large_bytes()
+    found = joined(pages)
+    address = ctypes.addressof(ctypes.c_char.from_buffer(memory))
+    aligned = -(-address // LARGE_PAGE_BYTES) * LARGE_PAGE_BYTES
+    if pages._libc.madvise(aligned, LARGE_PAGE_BYTES, MADV_COLLAPSE) != 0:
+        pytest.skip("this kernel merges no pages")
+    assert found >= PAGES - 1
+    assert large_bytes() - before >= (PAGES - 1) * LARGE_PAGE_BYTES
+
+
+def test_memory_in_use_is_merged_once_and_keeps_its_content(memory: mmap.mmap) -> None:
+    pages = LargePages()
+    joined(pages)
+    for start in range(0, len(memory), mmap.PAGESIZE):
+        memory[start : start + mmap.PAGESIZE] = FILLED
+    assert joined(pages) >= PAGES - 1, "all but the unaligned ends"
+    assert joined(pages) == 0
+    assert all(memory[start : start + mmap.PAGESIZE] == FILLED for start in range(0, len(memory), mmap.PAGESIZE))
+    pages.clear_caches()
+    assert joined(pages) >= PAGES - 1
+
+
+def test_partly_used_memory_does_not_grow(memory: mmap.mmap) -> None:
+    pages = LargePages()
+    joined(pages)
+    for start in range(0, len(memory), 2 * mmap.PAGESIZE):
+        memory[start] = 1
+    before = resident_bytes()
+    joined(pages)
+    assert resident_bytes() - before < LARGE_PAGE_BYTES
+
+
+def test_a_merge_is_due_when_the_process_has_grown_and_stopped_growing(monkeypatch: pytest.MonkeyPatch) -> None:
+    pages = LargePages()
+    resident = MIN_BYTES
+    monkeypatch.setattr("orchestrator.daemon.memory.large_pages.resident_bytes", lambda: resident)
+    assert not pages.is_merge_due()
+    assert not pages.is_merge_due(), "too small"
+    for _ in range(3):
+        resident += 200 << 20
+        assert not pages.is_merge_due(), "still growing"
+    assert pages.is_merge_due()
+    joined(pages)
+    assert not pages.is_merge_due(), "everything is merged"
+    resident += GROWTH_BYTES
+    assert not pages.is_merge_due(), "still growing"
+    assert pages.is_merge_due()

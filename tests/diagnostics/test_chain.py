@@ -1,0 +1,171 @@
+"""The chain of ``podium why``: who did what, and why a pod has its node."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from orchestrator import Behaviour, Cluster, Rule
+from orchestrator.client.kinds import PODS
+from orchestrator.client.protocol import Identity
+from orchestrator.diagnostics.fields import changed_fields
+from orchestrator.diagnostics.report import format_chain
+from orchestrator.diagnostics.search import Subject
+from orchestrator.store.protocol import Compact, Get
+from orchestrator.ui.reasons import build_chain_response, build_why_response
+from tests.diagnostics.situations import pod, workload
+
+JANE = Identity("jane", ("system:authenticated",))
+READS_PODS = """
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: reader}
+rules: [{apiGroups: [""], resources: [pods, events], verbs: [get, list]}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: reader}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: reader}
+subjects: [{kind: User, name: jane, apiGroup: rbac.authorization.k8s.io}]
+"""
+
+
+def plain(text: str) -> list[str]:
+    """The lines after the heading, without revisions, times and generated names."""
+    text = re.sub(r"web-[0-9a-f]{8,10}(-\w{5})?", lambda found: "web-R-P" if found[1] else "web-R", text)
+    told = text.partition("who did what):\n")[2]
+    return [re.sub(r"^ *(\d+ +(\w+ ago)?)? *|, because of \d+", "", line) for line in told.splitlines()]
+
+
+async def only_pod(cluster: Cluster) -> str:
+    (found,) = await cluster.list("pods")
+    return found.metadata.name
+
+
+@pytest.mark.cluster(nodes=1)
+async def test_a_crash_is_traced_to_the_change_of_the_image(cluster: Cluster) -> None:
+    cluster.behave(Rule(Behaviour(run_seconds=0.5, exit_code=3), image="bad:*"))
+    await cluster.apply(workload())
+    await cluster.advance(seconds=10)
+    await cluster.apply(workload(image="bad:1"))
+    await cluster.advance(seconds=5)
+    told = await cluster.why("deployment/web", chain=True)
+    assert "ended with exit code 3" in told.splitlines()[0]
+    assert plain(told)[:5] == [
+        "system:admin changed deployment/web",
+        "spec.template.spec.containers.main.image: app:1 -> bad:1",
+        "the deployment controller created replicaset/web-R",
+        "the replicaset controller created pod/web-R-P",
+        "the scheduler bound pod/web-R-P to node-1",
+    ]
+    assert "-> CrashLoopBackOff, restart 1" in told
+    assert told.endswith("Why node-1: the only node")
+
+
+@pytest.mark.cluster(nodes=1)
+async def test_a_removed_pod_is_traced_to_the_user_who_scaled_down(cluster: Cluster) -> None:
+    await cluster.apply(workload())
+    await cluster.advance(seconds=5)
+    name = await only_pod(cluster)
+    await cluster.apply(workload(more="replicas: 0"))
+    await cluster.advance(seconds=5)
+    told = plain(await cluster.why("pod", name, chain=True))
+    assert told[told.index("system:admin changed deployment/web") :][:6] == [
+        "system:admin changed deployment/web",
+        "spec.replicas: 1 -> 0",
+        "the deployment controller changed replicaset/web-R",
+        "spec.replicas: 1 -> 0",
+        "the replicaset controller began to delete pod/web-R-P",
+        "the kubelet of node-1 changed pod/web-R-P",
+    ]
+    assert "the kubelet of node-1 removed pod/web-R-P" in told
+
+
+@pytest.mark.cluster(nodes=4, cpu="4")
+async def test_filters_and_scores_are_those_of_the_moment_of_the_binding(cluster: Cluster) -> None:
+    await cluster.apply("{apiVersion: v1, kind: Node, metadata: {name: node-4}, spec: {unschedulable: true}}")
+    for number, cpu in ((1, 3), (2, 1)):
+        await cluster.apply(pod(f"other-{number}", container=asks(cpu), spec=f"nodeName: node-{number}"))
+    await cluster.advance(seconds=1)
+    await cluster.apply(pod(container=asks(2)))
+    await cluster.wait("pod/web", "Ready")
+    await cluster.delete("pod/other-1")
+    await cluster.advance(seconds=5)
+    verdict, first, second, best, other = plain(await cluster.why("pod/web", chain=True))[-5:]
+    assert verdict == "Why node-3: 2 of 4 nodes fit, and it had the highest score"
+    assert {first, second} == {"refused: 1 node(s) were unschedulable", "refused: 1 Insufficient cpu"}
+    assert re.match(r"node-3  \d+ \(NodeResourcesFit 74", best)
+    assert re.match(r"node-2  \d+ \(NodeResourcesFit 62", other)
+
+
+def asks(cpu: int) -> str:
+    return f"resources: {{requests: {{cpu: {cpu}}}}}"
+
+
+@pytest.mark.slow
+@pytest.mark.cluster(nodes=5, cpu="8")
+async def test_the_replay_agrees_with_the_scheduler_about_each_pod_of_a_burst(cluster: Cluster) -> None:
+    await cluster.apply(workload(more="replicas: 17", container=asks(1)))
+    await cluster.wait("deployment/web", "Available")
+    for one in await cluster.list("pods"):
+        told = await cluster.why("pod", one.metadata.name, chain=True)
+        assert re.search(rf"Why {one.spec.nodeName}: 5 of 5 nodes fit, and it .* the highest score", told), told
+
+
+@pytest.mark.cluster(nodes=1)
+async def test_a_user_learns_nothing_of_what_they_may_not_read(cluster: Cluster) -> None:
+    cluster.behave(Rule(Behaviour(pull_error="denied"), image="app:*"))
+    await cluster.apply(READS_PODS)
+    await cluster.apply("{apiVersion: v1, kind: Secret, metadata: {name: login}}")
+    await cluster.apply(workload(template="imagePullSecrets: [{name: login}]"))
+    await cluster.apply(pod("large", container=asks(500)))
+    await cluster.advance(seconds=5)
+    (name,) = [one.metadata.name for one in await cluster.list("pods", app="web")]
+    web, large = Subject(PODS, "default", name), Subject(PODS, "default", "large")
+    with cluster._let_time_pass():
+        told = await build_chain_response(cluster.api, JANE, web, cluster.components.explain_placement)
+        cause, waiting = (
+            await build_why_response(cluster.api, JANE, web),
+            await build_why_response(cluster.api, JANE, large),
+        )
+    assert {step["object"] for step in told["steps"]} == {web.title}
+    assert told["placement"]["sentence"] == "cannot be told: you may not list all nodes"
+    assert cause["sentence"].endswith(": denied"), "neither its node nor its Secret is said to be missing"
+    assert waiting["sentence"] == "pod/large fits no node: 1 Insufficient cpu"
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+async def test_the_chain_outlives_the_history_of_the_store(tmp_path: Path) -> None:
+    async with Cluster(2, data_dir=tmp_path, history=True) as cluster:
+        await cluster.apply(workload())
+        await cluster.wait("deployment/web", "Available")
+        name = await only_pod(cluster)
+        before = plain(await cluster.why("pod", name, chain=True))
+        await cluster.store.ask(Compact((await cluster.store.ask(Get([]))).revision))
+        assert plain(await cluster.why("pod", name, chain=True)) == before
+    assert before[0] == "system:admin created deployment/web"
+    assert "2 of 2 nodes fit, and it was drawn from the 2 with the highest score" in before[-3]
+
+
+def test_the_values_of_a_secret_are_not_shown() -> None:
+    def secret(value: str) -> dict:
+        annotations = {"kubectl.kubernetes.io/last-applied-configuration": value}
+        return {"kind": "Secret", "metadata": {"annotations": annotations}, "data": {"code": value}}
+
+    assert changed_fields(secret("b2xk"), secret("bmV3")) == ("data.code changed",)
+
+
+@pytest.mark.parametrize(
+    "status", [7, {"conditions": "none"}, {"conditions": [3, {}]}, {"containerStatuses": [{"state": 1}]}]
+)
+def test_a_custom_object_may_have_any_status(status: object) -> None:
+    changed = changed_fields({"metadata": {}}, {"metadata": {}, "spec": {"size": 1}, "status": status})
+    assert "spec.size: none -> 1" in changed
+
+
+def test_values_stay_text_on_a_terminal() -> None:
+    step = {"revision": 7, "time": "", "by": "ann", "did": "changed x", "cause": 0, "fields": ["a: 1 -> \x1b[2J\nb"]}
+    assert list(format_chain({"steps": [step], "placement": None}, 0.0))[-1].strip() == "a: 1 -> \\x1b[2J\\nb"

@@ -1,0 +1,39 @@
+"""The line of a log that tells most about a crash, and the advice for a pod that cannot be set up."""
+
+from __future__ import annotations
+
+import pytest
+
+from orchestrator.diagnostics.containers import LONGEST_LINE, pick_error_line, suggest_setup_remedy
+
+
+@pytest.mark.parametrize(
+    ("log", "line"),
+    [
+        ("", ""),
+        ("starting\nbye\n\n", "bye"),
+        ("Traceback (most recent call last):\n  File x\nKeyError: 'DATABASE_URL'\n", "KeyError: 'DATABASE_URL'"),
+        ("panic: nil map\n\ngoroutine 1 [running]:\nmain.main()\n\t/app/main.go:10\n", "panic: nil map"),
+        ("\x1b[31mERROR\x1b[0m no route\r\n", "ERROR no route"),
+    ],
+)
+def test_the_last_line_that_speaks_of_trouble_is_quoted(log: str, line: str) -> None:
+    assert pick_error_line(log) == line
+
+
+def test_a_long_line_is_cut() -> None:
+    assert pick_error_line("error " * 1000).endswith("...")
+    assert len(pick_error_line("error " * 1000)) == LONGEST_LINE + 3
+
+
+@pytest.mark.parametrize(
+    ("reason", "message", "advice"),
+    [
+        ("FailedMount", 'configmap "web" not found', "spec.volumes"),
+        ("FailedCreatePodSandBox", "the docker runtime does not support hostUsers: false", "another runtime"),
+        ("FailedCreatePodSandBox", "listen tcp4 0.0.0.0:80: bind: address already in use", "hostPort"),
+        ("FailedCreatePodSandBox", "no available IPv4 addresses on this network", "network of the node"),
+    ],
+)
+def test_only_a_failed_volume_is_blamed_on_volumes(reason: str, message: str, advice: str) -> None:
+    assert advice in suggest_setup_remedy(reason, message)

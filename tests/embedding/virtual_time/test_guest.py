@@ -1,0 +1,114 @@
+"""Programs with an event loop of their own run on the cluster's virtual clock."""
+
+from __future__ import annotations
+
+import asyncio
+import datetime
+import json
+import time
+
+import aiohttp
+import pytest
+
+from orchestrator import Cluster
+from orchestrator.embedding import VirtualClock
+from orchestrator.embedding.errors import NotServed
+from orchestrator.embedding.virtual_time.guest import Guest
+from orchestrator.embedding.virtual_time.guest_loop import GuestLoop
+
+pytestmark = pytest.mark.real_loop
+BEGIN = "2027-03-01T00:00:00Z"
+NOON = datetime.datetime(2027, 3, 1, 12, tzinfo=datetime.UTC)
+
+
+def served() -> Cluster:
+    return Cluster(0, serve=True, clock="virtual", begin=BEGIN)
+
+
+async def test_a_program_sleeps_and_sees_the_date_in_the_clusters_time() -> None:
+    seen: list[datetime.datetime] = []
+
+    async def program() -> None:
+        await asyncio.sleep((NOON - datetime.datetime.now(datetime.UTC)).total_seconds())
+        seen.append(datetime.datetime.now(datetime.UTC))
+        await asyncio.Event().wait()
+
+    before = time.time()
+    async with served() as cluster:
+        guest = await cluster.beside(program())
+        await cluster.advance(hours=11)
+        assert seen == []
+        await cluster.advance(hours=2)
+        assert [round((one - NOON).total_seconds(), 3) for one in seen] == [0.0]
+        assert guest.running
+        assert before <= time.time() < before + 600
+    assert not guest.running
+
+
+async def test_an_idle_connection_costs_no_instants(monkeypatch: pytest.MonkeyPatch) -> None:
+    turns = 0
+    turn = GuestLoop.run_due_work
+
+    def counted(self: GuestLoop) -> None:
+        nonlocal turns
+        turns += 1
+        turn(self)
+
+    async with served() as cluster:
+        server = json.loads(cluster.kubeconfig())["clusters"][0]["cluster"]["server"]
+
+        async def program() -> None:
+            async with aiohttp.ClientSession() as session:
+                async with session.get(f"{server}/livez", ssl=False) as answer:
+                    assert answer.status == 200
+                asked.set()
+                await asyncio.Event().wait()
+
+        asked = asyncio.Event()
+        await cluster.beside(program())
+        await asked.wait()
+        monkeypatch.setattr(GuestLoop, "run_due_work", counted)
+        await cluster.advance(hours=1)
+    assert turns < 20
+
+
+async def test_time_stands_still_while_a_thread_of_the_program_works() -> None:
+    async with served() as cluster:
+        started = cluster.system.clock.monotonic()
+        took: list[float] = []
+
+        async def program() -> None:
+            await asyncio.to_thread(time.sleep, 0.02)
+            took.append(cluster.system.clock.monotonic() - started)
+
+        await cluster.beside(program())
+        await cluster.advance(hours=1)
+    assert took[0] < 1.0
+
+
+async def test_stopping_raises_what_the_program_ended_with() -> None:
+    async def program() -> None:
+        raise ValueError("broken")
+
+    async with served() as cluster:
+        guest: Guest = await cluster.beside(program())
+        await cluster.pause(0.1)
+        with pytest.raises(ValueError, match="broken"):
+            await guest.stop()
+        await guest.stop()
+
+
+async def test_it_needs_a_port() -> None:
+    async with Cluster(0, clock="virtual") as cluster:
+        with pytest.raises(NotServed):
+            await cluster.beside(asyncio.sleep(0))
+
+
+async def test_an_idle_hour_has_few_instants() -> None:
+    async with Cluster(0, clock="virtual") as cluster:
+        await cluster.advance(minutes=10)
+        clock = cluster.system.clock
+        assert isinstance(clock, VirtualClock)
+        before = clock.jumps
+        await cluster.advance(hours=1)
+        assert clock.jumps - before < 300

@@ -1,0 +1,45 @@
+"""Limits of ephemeral storage, for each container and for the pod with its volumes."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from orchestrator.kubelet.eviction.disk_limits import check_storage_limits
+from orchestrator.kubelet.pods.observed import ObservedPod
+from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer
+from tests.kubelet.pod_builders import NOW, UID, container, pod
+
+MIB = 1024**2
+OF_POD = "Pod ephemeral local storage usage exceeds the total limit of containers {}. "
+
+
+def limited(name: str, limit: str) -> dict[str, Any]:
+    return container(name, resources={"limits": {"ephemeral-storage": limit}})
+
+
+@pytest.mark.parametrize(
+    ("first", "volumes", "init", "expected"),
+    [
+        (2, 2, "1Mi", ""),
+        (3, 0, "1Mi", 'Container a exceeded its local ephemeral storage limit "2Mi". '),
+        (2, 3, "1Mi", OF_POD.format("5Mi")),
+        (2, 3, "8Mi", ""),
+        (2, 6, "8Mi", OF_POD.format("8Mi")),
+    ],
+)
+async def test_volumes_count_towards_the_limit_of_the_pod(first: int, volumes: int, init: str, expected: str) -> None:
+    async def used(name: str) -> int:
+        return {"a": first, "b": 1, UID: volumes}[name] * MIB
+
+    running = {name: RuntimeContainer(name, UID, name, 0, "", "", RunState.RUNNING) for name in "ab"}
+    materials = SimpleNamespace(local_bytes=used, claims=used, open=used, close=used)
+    held = pod(limited("a", "2Mi"), limited("b", "3Mi"), initContainers=[limited("init", init)])
+    assert (
+        await check_storage_limits(
+            held, ObservedPod(NOW, containers=running), SimpleNamespace(disk_bytes=used), materials
+        )
+        == expected
+    )

@@ -1,0 +1,102 @@
+"""Credentials for registries: pull secrets, and the configuration of the node."""
+
+from __future__ import annotations
+
+import base64
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from orchestrator.kubelet.images.credentials import logins_for_image, read_logins, read_pull_secret, registry_of
+from orchestrator.kubelet.images.node_credentials import node_logins
+from orchestrator.kubelet.runtime.runtime import Login
+
+
+def auths(*places: str) -> dict[str, Any]:
+    return {place: {"username": place, "password": "p"} for place in places}
+
+
+def users(image: str, *places: str) -> list[str]:
+    return [login.username for login in logins_for_image(image, read_logins(auths(*places)))]
+
+
+def packed(document: Any) -> str:
+    return base64.b64encode(json.dumps(document).encode()).decode()
+
+
+@pytest.mark.parametrize(
+    ("image", "registry"),
+    [
+        ("nginx", "index.docker.io"),
+        ("docker.io/library/nginx:1", "index.docker.io"),
+        ("team/app", "index.docker.io"),
+        ("localhost/app", "localhost"),
+        ("127.0.0.1:5000/app:1", "127.0.0.1:5000"),
+        ("quay.io/team/app@sha256:00", "quay.io"),
+    ],
+)
+def test_the_registry_is_the_first_part_of_a_name_if_it_is_a_host(image: str, registry: str) -> None:
+    assert registry_of(image) == registry
+
+
+def test_the_longest_path_comes_first() -> None:
+    assert users("quay.io/team/app", "quay.io", "quay.io/team", "quay.io/other") == ["quay.io/team", "quay.io"]
+
+
+def test_hosts_may_have_wildcards_within_their_labels() -> None:
+    assert users("eu.quay.io/app", "*.quay.io", "*.io", "e*.quay.io") == ["e*.quay.io", "*.quay.io"]
+    assert users("eu.quay.io:5000/app", "*.quay.io") == []
+
+
+@pytest.mark.parametrize("place", ["https://index.docker.io/v1/", "docker.io", "index.docker.io/v1/"])
+def test_docker_hub_has_several_names(place: str) -> None:
+    assert users("nginx", place) == users("docker.io/team/app", place) == [place]
+    assert users("quay.io/nginx", place) == []
+
+
+def test_both_kinds_of_pull_secrets_are_read() -> None:
+    fields = {"quay.io": {"auth": base64.b64encode(b"me:a:b").decode()}}
+    new = {"type": "kubernetes.io/dockerconfigjson", "data": {".dockerconfigjson": packed({"auths": fields})}}
+    old = {"type": "kubernetes.io/dockercfg", "data": {".dockercfg": packed(fields)}}
+    expected = [("quay.io", Login("me", "a:b"))]
+    assert read_pull_secret(new) == read_pull_secret(old) == expected
+
+
+@pytest.mark.parametrize(
+    "secret",
+    [
+        {"type": "Opaque", "data": {".dockerconfigjson": packed({})}},
+        {"type": "kubernetes.io/dockerconfigjson", "data": {".dockerconfigjson": "e30="[:3]}},
+        {"type": "kubernetes.io/dockerconfigjson"},
+        {"type": "kubernetes.io/dockercfg", "data": {".dockercfg": packed({"a.b": {"auth": "////"}})}},
+    ],
+)
+def test_an_unusable_secret_is_an_error(secret: dict[str, Any]) -> None:
+    with pytest.raises(ValueError, match=r"expected|is not JSON"):
+        read_pull_secret(secret)
+
+
+@pytest.mark.real_loop
+async def test_credential_helpers_are_asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    helper = tmp_path / "docker-credential-test"
+    answers = 'read name; case $name in quay.io) echo "{\\"Username\\":\\"$1\\",\\"Secret\\":\\"s\\"}";; '
+    answers += '*docker.io*) echo "{\\"Username\\":\\"<token>\\",\\"Secret\\":\\"$name\\"}";; *) exit 1;; esac'
+    helper.write_text(f"#!/bin/sh\n{answers}\n")
+    helper.chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+    file = tmp_path / "config.json"
+    file.write_text(json.dumps({"credsStore": "test", "auths": {"ghcr.io": {}, **auths("gcr.io")}}))
+    assert await node_logins("quay.io/app", file) == [Login("get", "s")]
+    assert await node_logins("nginx", file) == [Login("", "", "https://index.docker.io/v1/")]
+    assert await node_logins("gcr.io/app", file) == [Login("gcr.io", "p")]
+    assert await node_logins("ghcr.io/app", file) == []
+
+
+@pytest.mark.real_loop
+@pytest.mark.parametrize("text", ["{", "[]", '{"credsStore": "no-such-helper"}'])
+async def test_an_unusable_configuration_gives_no_credentials(tmp_path: Path, text: str) -> None:
+    (tmp_path / "config.json").write_text(text)
+    assert await node_logins("quay.io/app", tmp_path / "config.json") == []
+    assert await node_logins("quay.io/app", tmp_path / "missing.json") == []

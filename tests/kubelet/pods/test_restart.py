@@ -1,0 +1,87 @@
+"""Whether ended containers are restarted, and how often they were."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from orchestrator.kubelet.pods.action import ResetContainers, RunContainer, StopContainer
+from orchestrator.kubelet.pods.backoff import Backoff
+from orchestrator.kubelet.pods.observed import ContainerState
+from orchestrator.kubelet.pods.plan import plan_pod
+from orchestrator.kubelet.pods.pod import Pod
+from orchestrator.kubelet.pods.restart import should_restart
+from orchestrator.kubelet.status.phase import compute_phase
+from orchestrator.kubelet.status.pod_status import HostInfo, pod_status
+from tests.kubelet.pod_builders import NOW, container, exited, manifest, observed, pod, running, view
+
+
+def rule(*codes: int, operator: str = "In", action: str = "Restart") -> dict[str, Any]:
+    return {"action": action, "exitCodes": {"operator": operator, "values": list(codes)}}
+
+
+def decides(code: int, *, init: bool = False, policy: str = "Never", **fields: Any) -> bool:
+    wanted = pod(container(**fields), restartPolicy=policy)
+    return should_restart(wanted, wanted.spec.containers[0], code, init=init)
+
+
+@pytest.mark.parametrize(("policy", "codes"), [("Always", [0, 1]), ("OnFailure", [1]), ("Never", [])])
+def test_the_policy_of_a_container_wins_over_that_of_the_pod(policy: str, codes: list[int]) -> None:
+    other = "Never" if policy != "Never" else "Always"
+    assert [code for code in (0, 1) if decides(code, policy=other, restartPolicy=policy)] == codes
+    assert [code for code in (0, 1) if decides(code, policy=policy)] == codes
+
+
+def test_a_rule_restarts_on_the_exit_codes_that_it_names() -> None:
+    fields = {"restartPolicy": "Never", "restartPolicyRules": [rule(42, 43)]}
+    assert [code for code in (0, 1, 42, 43) if decides(code, **fields)] == [42, 43]
+    fields["restartPolicyRules"] = [rule(0, 1, operator="NotIn")]
+    assert [code for code in (0, 1, 42, 43) if decides(code, **fields)] == [42, 43]
+
+
+def test_an_init_container_that_succeeded_is_done_whatever_its_rules_say() -> None:
+    fields = {"restartPolicy": "Never", "restartPolicyRules": [rule(0, 7)]}
+    assert not decides(0, init=True, **fields)
+    assert decides(7, init=True, **fields)
+
+
+RESETTING = container("app", restartPolicy="Never", restartPolicyRules=[rule(9, action="RestartAllContainers")])
+
+
+def test_a_rule_may_restart_all_containers_with_the_init_containers() -> None:
+    wanted = pod(RESETTING, container("b"), initContainers=[container("init")], restartPolicy="Never")
+    seen = observed(exited("init", 0), exited("app", 9), running("b"))
+    [stop] = plan_pod(wanted, seen, NOW).actions
+    assert isinstance(stop, StopContainer)
+    assert (stop.name, stop.deadline) == ("b", NOW)
+    seen = observed(exited("init", 0), exited("app", 9), exited("b", 137))
+    assert plan_pod(wanted, seen, NOW).actions == (ResetContainers(("init-0", "app-0", "b-0")),)
+    reset = observed(memory={"init": ContainerState(next_attempt=1)})
+    assert plan_pod(wanted, reset, NOW).actions == (RunContainer("init", 1),)
+
+
+def test_all_containers_wait_for_the_back_off_of_the_one_that_ended() -> None:
+    seen = observed(exited("app", 9, attempt=1), memory={"app": ContainerState(backoff=Backoff(10.0, NOW))})
+    plan = plan_pod(pod(RESETTING), seen, NOW + 1)
+    assert (plan.actions, plan.wake_at) == ((), NOW + 10)
+
+
+def rebooted() -> Pod:
+    """A pod whose containers ran before the runtime lost them."""
+    obj = manifest()
+    state = {"running": {"startedAt": "2026-01-01T00:00:00Z"}}
+    known = {"name": "app", "restartCount": 3, "containerID": "docker://x", "state": state}
+    obj["status"] = {"phase": "Running", "containerStatuses": [known]}
+    return view(obj)
+
+
+def test_restarts_are_counted_across_reboots() -> None:
+    assert plan_pod(rebooted(), observed(), NOW).actions == (RunContainer("app", 4),)
+
+
+def test_a_rebooted_pod_stays_running_and_tells_of_the_lost_container() -> None:
+    assert compute_phase(rebooted(), observed()) == "Running"
+    [status] = pod_status(rebooted(), observed(), HostInfo("10.0.0.1", "docker"), NOW)["containerStatuses"]
+    assert status["restartCount"] == 3
+    assert status["lastState"]["terminated"]["reason"] == "ContainerStatusUnknown"

@@ -1,0 +1,37 @@
+from __future__ import annotations
+
+import os
+import threading
+import time
+from pathlib import Path
+
+import pytest
+
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.volumes.mount_timeout import check_mount_responds, run_with_timeout
+
+pytestmark = pytest.mark.real_loop
+
+
+async def test_a_mount_that_does_not_answer_is_asked_once(tmp_path: Path) -> None:
+    answer, asked = threading.Event(), []
+
+    def hang() -> bool:
+        asked.append(1)
+        return answer.wait(20)
+
+    with pytest.raises(RuntimeFailure, match="does not answer"):
+        await run_with_timeout(tmp_path, hang, 0.05)
+    began = time.monotonic()
+    with pytest.raises(RuntimeFailure, match="does not answer"):
+        await run_with_timeout(tmp_path, hang, 20)
+    assert time.monotonic() - began < 10
+    assert asked == [1]
+    assert await run_with_timeout(tmp_path / "other", os.getpid) == os.getpid()
+    answer.set()
+
+
+async def test_a_missing_mount_point_is_named(tmp_path: Path) -> None:
+    await check_mount_responds(tmp_path)
+    with pytest.raises(RuntimeFailure, match="gone: No such file"):
+        await check_mount_responds(tmp_path / "gone")

@@ -1,0 +1,100 @@
+"""An alias is followed to its address."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+from dnslib import QTYPE, RR, A, DNSRecord
+
+from orchestrator.network.dns.aliases import follow_cnames, unresolved_cname
+from orchestrator.network.dns.resolver import resolve_query
+from orchestrator.network.dns.upstream import UpstreamResolver
+from orchestrator.network.dns.zone import Zone, parse_service
+
+DOMAIN = "cluster.local"
+
+
+def external(name: str, target: str) -> Zone:
+    zone = Zone()
+    zone.put_service(parse_service("default", name, {"type": "ExternalName", "externalName": target}))
+    return zone
+
+
+async def resolved(zone: Zone, name: str, asked: list[str], kind: str = "A") -> list[str]:
+    async def ask(packed: bytes) -> bytes:
+        query = DNSRecord.parse(packed)
+        asked.append(str(query.q.qname))
+        reply = query.reply()
+        reply.add_answer(RR(query.q.qname, QTYPE.A, rdata=A("192.0.2.7")))
+        return bytes(reply.pack())
+
+    reply = resolve_query(DNSRecord.question(f"{name}.default.svc.{DOMAIN}", kind), zone, DOMAIN)
+    assert reply is not None
+    await follow_cnames(reply, zone, DOMAIN, ask)
+    return [str(record.rdata) for record in reply.rr]
+
+
+async def test_a_name_outside_is_asked_for_upstream() -> None:
+    asked: list[str] = []
+    assert await resolved(external("db", "db.example.com"), "db", asked) == ["db.example.com.", "192.0.2.7"]
+    assert asked == ["db.example.com."]
+
+
+async def test_a_name_in_the_cluster_is_found_there() -> None:
+    zone = external("db", f"real.default.svc.{DOMAIN}")
+    zone.put_service(parse_service("default", "real", {"clusterIP": "10.96.0.7", "clusterIPs": ["10.96.0.7"]}))
+    asked: list[str] = []
+    assert (await resolved(zone, "db", asked))[-1] == "10.96.0.7"
+    assert asked == []
+
+
+async def test_a_circle_of_aliases_ends() -> None:
+    zone = external("one", f"two.default.svc.{DOMAIN}")
+    zone.put_service(
+        parse_service("default", "two", {"type": "ExternalName", "externalName": f"one.default.svc.{DOMAIN}"})
+    )
+    assert len(await resolved(zone, "one", [])) < 20
+
+
+def test_only_questions_for_addresses_need_the_end_of_the_chain() -> None:
+    zone = external("db", "db.example.com")
+    reply = resolve_query(DNSRecord.question(f"db.default.svc.{DOMAIN}", "CNAME"), zone, DOMAIN)
+    assert reply is not None
+    assert unresolved_cname(reply) == ""
+
+
+@pytest.mark.real_loop
+async def test_a_reply_that_fits_no_datagram_is_fetched_over_tcp() -> None:
+    query = DNSRecord.question("large.example.com", "A")
+    whole = query.reply()
+    for number in range(100):
+        whole.add_answer(RR("large.example.com", QTYPE.A, rdata=A(f"192.0.2.{number}")))
+
+    class Server(asyncio.DatagramProtocol):
+        def connection_made(self, transport: asyncio.BaseTransport) -> None:
+            self.transport = transport
+
+        def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
+            self.transport.sendto(whole.truncate().pack(), addr)  # type: ignore[attr-defined]
+
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.readexactly(int.from_bytes(await reader.readexactly(2), "big"))
+        packed = whole.pack()
+        writer.write(len(packed).to_bytes(2, "big") + packed)
+        writer.close()
+
+    stream = await asyncio.start_server(serve, "127.0.0.1", 0)
+    port = stream.sockets[0].getsockname()[1]
+    datagrams, _ = await asyncio.get_running_loop().create_datagram_endpoint(Server, local_addr=("127.0.0.1", port))
+    try:
+        upstream = UpstreamResolver([f"127.0.0.1:{port}"])
+        short = await upstream.forward_query(query.pack())
+        full = await upstream.forward_query(query.pack(), any_size=True)
+        assert short is not None
+        assert full is not None
+        assert DNSRecord.parse(short).header.tc == 1
+        assert len(DNSRecord.parse(full).rr) == 100
+    finally:
+        datagrams.close()
+        stream.close()

@@ -1,0 +1,125 @@
+from __future__ import annotations
+
+import pytest
+from dnslib import QTYPE, RCODE, DNSRecord
+
+from orchestrator.network.dns.resolver import pack_for_udp, resolve_query
+from orchestrator.network.dns.zone import Zone, ZoneEndpoint, ZonePort, parse_endpoints, parse_service
+
+DOMAIN = "cluster.local"
+
+
+@pytest.fixture
+def zone() -> Zone:
+    zone = Zone()
+    http = {"name": "http", "protocol": "TCP", "port": 80}
+    zone.put_service(
+        parse_service("default", "web", {"clusterIP": "10.96.0.7", "clusterIPs": ["10.96.0.7"], "ports": [http]})
+    )
+    zone.put_service(parse_service("default", "db", {"clusterIP": "None", "ports": [{"name": "sql", "port": 5432}]}))
+    zone.put_service(parse_service("default", "out", {"type": "ExternalName", "externalName": "example.com"}))
+    sql = (ZonePort("sql", "TCP", 5432),)
+    endpoints = (
+        ZoneEndpoint("10.1.0.1", "db-0", True, sql),
+        ZoneEndpoint("10.1.0.2", "db-1", False, sql),
+        ZoneEndpoint("10.1.0.3", "", True, sql),
+    )
+    zone.put_slice("default/db-x", ("default", "db"), endpoints)
+    both = {"clusterIP": "10.96.0.8", "clusterIPs": ["10.96.0.8", "fd00::8"], "ports": [http]}
+    zone.put_service(parse_service("default", "both", both))
+    zone.put_service(parse_service("default", "pair", {"clusterIP": "None"}))
+    for address in ("10.1.0.4", "fd00:1::4"):
+        zone.put_slice(f"default/pair-{address}", ("default", "pair"), (ZoneEndpoint(address, "pair-0", True, sql),))
+    return zone
+
+
+def ask(zone: Zone, name: str, kind: str = "A") -> tuple[str, list[str]] | None:
+    reply = resolve_query(DNSRecord.question(name, kind), zone, DOMAIN)
+    return None if reply is None else (RCODE[reply.header.rcode], [str(record.rdata) for record in reply.rr])
+
+
+@pytest.mark.parametrize(
+    ("name", "kind", "expected"),
+    [
+        ("web.default.svc.cluster.local", "A", ["10.96.0.7"]),
+        ("WEB.default.SVC.cluster.local.", "A", ["10.96.0.7"]),
+        ("web.default.svc.cluster.local", "AAAA", []),
+        ("db.default.svc.cluster.local", "A", ["10.1.0.1", "10.1.0.3"]),
+        ("db-0.db.default.svc.cluster.local", "A", ["10.1.0.1"]),
+        ("10-1-0-3.db.default.svc.cluster.local", "A", ["10.1.0.3"]),
+        ("_http._tcp.web.default.svc.cluster.local", "SRV", ["0 100 80 web.default.svc.cluster.local."]),
+        ("_sql._tcp.db.default.svc.cluster.local", "SRV", [
+            "0 100 5432 db-0.db.default.svc.cluster.local.", "0 100 5432 10-1-0-3.db.default.svc.cluster.local."]),
+        ("out.default.svc.cluster.local", "A", ["example.com."]),
+        ("1-2-3-4.default.pod.cluster.local", "A", ["1.2.3.4"]),
+        ("7.0.96.10.in-addr.arpa", "PTR", ["web.default.svc.cluster.local."]),
+        ("both.default.svc.cluster.local", "A", ["10.96.0.8"]),
+        ("both.default.svc.cluster.local", "AAAA", ["fd00::8"]),
+        ("pair.default.svc.cluster.local", "AAAA", ["fd00:1::4"]),
+        ("pair-0.pair.default.svc.cluster.local", "A", ["10.1.0.4"]),
+        ("_sql._tcp.pair.default.svc.cluster.local", "SRV", ["0 100 5432 pair-0.pair.default.svc.cluster.local."]),
+        ("fd00-1--4.default.pod.cluster.local", "AAAA", ["fd00:1::4"]),
+        ("8" + ".0" * 27 + ".0.0.d.f.ip6.arpa", "PTR", ["both.default.svc.cluster.local."]),
+        ("dns-version.cluster.local", "TXT", ['"1.1.0"']),
+        ("default.svc.cluster.local", "A", []),
+        ("svc.cluster.local", "A", []),
+    ],
+)  # fmt: skip
+def test_names_in_the_cluster_have_their_records(zone: Zone, name: str, kind: str, expected: list[str]) -> None:
+    assert ask(zone, name, kind) == ("NOERROR", expected)
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "none.default.svc.cluster.local",
+        "web.none.svc.cluster.local",
+        "none.svc.cluster.local",
+        "x.web.default.svc.cluster.local",
+        "db-1.db.default.svc.cluster.local",
+        "_ftp._tcp.web.default.svc.cluster.local",
+        "nonsense.default.pod.cluster.local",
+        "web.cluster.local",
+    ],
+)
+def test_an_unknown_name_in_the_cluster_is_nxdomain(zone: Zone, name: str) -> None:
+    assert ask(zone, name) == ("NXDOMAIN", [])
+
+
+def test_an_empty_reply_has_the_soa_record(zone: Zone) -> None:
+    reply = resolve_query(DNSRecord.question("none.default.svc.cluster.local"), zone, DOMAIN)
+    assert reply is not None
+    assert [record.rtype for record in reply.auth] == [QTYPE.SOA]
+
+
+@pytest.mark.parametrize("name", ["example.com", "notcluster.local", "1.0.168.192.in-addr.arpa"])
+def test_names_outside_the_cluster_are_forwarded(zone: Zone, name: str) -> None:
+    assert ask(zone, name) is None
+
+
+def test_the_names_of_a_removed_service_are_removed(zone: Zone) -> None:
+    for name in ("web", "db", "out", "both", "pair"):
+        zone.drop_service("default", name)
+    assert ask(zone, "default.svc.cluster.local") == ("NXDOMAIN", [])
+    assert ask(zone, "7.0.96.10.in-addr.arpa", "PTR") is None
+
+
+def test_unready_addresses_are_published_if_the_service_wants_it(zone: Zone) -> None:
+    zone.put_service(parse_service("default", "db", {"clusterIP": "None", "publishNotReadyAddresses": True}))
+    assert ask(zone, "db-1.db.default.svc.cluster.local") == ("NOERROR", ["10.1.0.2"])
+
+
+def test_endpoints_without_conditions_are_ready() -> None:
+    made = parse_endpoints({"ports": [{"port": 1}], "endpoints": [{"addresses": ["10.0.0.1"]}]})
+    assert made == (ZoneEndpoint("10.0.0.1", "", True, (ZonePort("", "TCP", 1),)),)
+
+
+def test_a_reply_too_large_for_udp_is_truncated(zone: Zone) -> None:
+    endpoints = tuple(ZoneEndpoint(f"10.2.{number // 250}.{number % 250 + 1}", "", True, ()) for number in range(60))
+    zone.put_slice("default/many", ("default", "db"), endpoints)
+    query = DNSRecord.question("db.default.svc.cluster.local")
+    reply = resolve_query(query, zone, DOMAIN)
+    assert reply is not None
+    short = DNSRecord.parse(pack_for_udp(query, reply))
+    assert short.header.tc == 1
+    assert len(reply.rr) > 60

@@ -1,0 +1,56 @@
+"""What the filter CORS answers to pages of other sites."""
+
+from __future__ import annotations
+
+import pytest
+from multidict import CIMultiDict
+
+from orchestrator.network.gateway_api.cors import cors_response_headers, is_preflight, preflight_response_headers
+
+CORS = {"allowOrigins": ["https://a.test", "https://*.b.test"], "allowMethods": ["GET", "PUT"], "maxAge": 60}
+
+
+@pytest.mark.parametrize(
+    ("origin", "allowed"),
+    [
+        ("https://a.test", True),
+        ("https://A.test", True),
+        ("http://a.test", False),
+        ("https://a.test:8443", False),
+        ("https://x.b.test", True),
+        ("https://x.y.b.test", True),
+        ("https://b.test", False),
+        ("https://evil.test/.b.test", False),
+        ("", False),
+    ],
+)
+def test_only_pages_of_named_origins_may_use_a_response(origin: str, allowed: bool) -> None:
+    assert cors_response_headers(CORS, {"Origin": origin}).get("Access-Control-Allow-Origin") == (
+        origin if allowed else None
+    )
+
+
+def test_a_preflight_request_learns_what_is_allowed() -> None:
+    asked = CIMultiDict({"origin": "https://a.test", "access-control-request-method": "PUT"})
+    assert is_preflight("OPTIONS", asked)
+    assert not is_preflight("GET", asked)
+    assert preflight_response_headers(CORS, asked) == {
+        "Access-Control-Allow-Origin": "https://a.test",
+        "Vary": "Origin",
+        "Access-Control-Allow-Methods": "GET, PUT",
+        "Access-Control-Max-Age": "60",
+    }
+
+
+def test_wildcards_are_answered_with_what_was_asked_for() -> None:
+    every = {"allowOrigins": ["*"], "allowMethods": ["*"], "allowHeaders": ["*"], "allowCredentials": True}
+    asked = {
+        "Origin": "https://a.test",
+        "Access-Control-Request-Method": "PUT",
+        "Access-Control-Request-Headers": "x-one, x-two",
+    }
+    answer = preflight_response_headers(every, asked)
+    assert answer["Access-Control-Allow-Origin"] == "https://a.test"
+    assert answer["Access-Control-Allow-Methods"] == "PUT"
+    assert answer["Access-Control-Allow-Headers"] == "x-one, x-two"
+    assert answer["Access-Control-Allow-Credentials"] == "true"

@@ -1,0 +1,91 @@
+"""Evaluates the text of nftables rules for one packet, as far as Podium's rule sets use the language."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Iterable
+from dataclasses import dataclass
+from functools import lru_cache
+
+from orchestrator.network.proxy.nftables.ruleset import Ruleset
+
+
+@dataclass(frozen=True)
+class Packet:
+    """The first packet of a connection."""
+
+    source: str
+    target: str
+    protocol: str
+    port: int
+
+    def value(self, field: str) -> str:
+        family, _, name = field.partition(" ")
+        address = {"saddr": self.source, "daddr": self.target}.get(name, "")
+        if address:
+            return address if (family == "ip6") == (":" in address) else ""
+        return {"meta l4proto": self.protocol, "th dport": str(self.port), "icmpv6 type": ""}[field]
+
+
+def accepts(rules: Ruleset, packet: Packet) -> bool:
+    """Whether the base chains, in the order of their priorities, let the packet pass."""
+    ordered = sorted(rules.hooks, key=lambda name: rules.hooks[name].priority)
+    return all(_chain(rules, name, packet) != "drop" for name in ordered)
+
+
+def _chain(rules: Ruleset, name: str, packet: Packet) -> str:
+    for rule in rules.chains[name]:
+        verdict = _rule(rules, rule, packet)
+        if verdict.startswith("jump "):
+            verdict = _chain(rules, verdict.removeprefix("jump "), packet)
+        if verdict:
+            return verdict
+    return ""
+
+
+def _rule(rules: Ruleset, text: str, packet: Packet) -> str:
+    """The verdict, or "" if the rule does not match."""
+    left = text
+    while True:
+        if left in ("accept", "drop") or left.startswith("jump "):
+            return left
+        field, _, left = _condition(left)
+        if field == "ct state":
+            return ""  # The first packet of a connection is in no established one.
+        values = [packet.value(part) for part in field.split(" . ")]
+        if left.startswith("vmap @"):
+            return rules.lookups[left.removeprefix("vmap @")].elements.get(values[0], "") if values[0] else ""
+        if left.startswith("@"):
+            name, _, left = left[1:].partition(" ")
+            elements: Iterable[str] = rules.lookups[name].elements
+        else:
+            inside, _, left = left.removeprefix("{ ").partition(" } ")
+            elements = inside.split(", ")
+        if not any(_contains(element, values) for element in elements):
+            return ""
+
+
+def _condition(text: str) -> tuple[str, str, str]:
+    """Split before the first of ``@``, ``{``, ``vmap`` and a connection's state."""
+    if text.startswith("ct state "):
+        return "ct state", " ", text.removeprefix("ct state ")
+    at = min(text.index(mark) for mark in (" vmap", " @", " {") if mark in text)
+    return text[:at], " ", text[at + 1 :]
+
+
+def _contains(element: str, values: list[str]) -> bool:
+    parts = element.split(" . ")
+    assert len(parts) == len(values), element
+    return all(map(_equals, parts, values))
+
+
+@lru_cache(65536)
+def _equals(part: str, value: str) -> bool:
+    if not value:
+        return False
+    if "/" in part:
+        return ipaddress.ip_address(value) in ipaddress.ip_network(part)
+    if "-" in part:
+        first, last = map(int, part.split("-"))
+        return first <= int(value) <= last
+    return part == value

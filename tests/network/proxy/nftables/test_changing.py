@@ -1,0 +1,25 @@
+"""Rules that the kernel has changed a thousand times equal those built from scratch.
+
+They are in a network namespace of their own.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+import sys
+
+import pytest
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(os.geteuid() != 0 or shutil.which("nft") is None, reason="needs root and nft"),
+]
+
+
+def test_a_thousand_changes_of_endpoints_leave_the_rules_that_are_built_from_scratch() -> None:
+    command = ["unshare", "--net", sys.executable, "-m", "tests.network.proxy.nftables.changing", "1000"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=120)
+    assert done.returncode == 0, done.stderr
+    assert done.stdout == "equal after 1000 changes\n"

@@ -1,0 +1,175 @@
+"""The rules' verdict equals Kubernetes' semantics for every pair of pods and every port."""
+
+from __future__ import annotations
+
+from itertools import product
+from typing import Any
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from orchestrator.network.proxy.nftables.ruleset import Ruleset
+from orchestrator.network.proxy.policy.pod import NamedPort, PolicyPod, sort_labels
+from orchestrator.network.proxy.policy.rules import NetworkPolicy, compile_rules
+from tests.network.proxy.nftables.evaluation import Packet, accepts
+from tests.network.proxy.policy.reference import Object, allowed
+
+NAMESPACES = {"x": {"team": "red"}, "y": {"team": "blue"}, "z": {}}
+OUTSIDE = [{"ip": "198.51.100.7"}, {"ip": "2001:db8::7"}]
+PORTS = (53, 80, 81, 8080)
+PROTOCOLS = ("TCP", "UDP", "SCTP")
+
+labels = st.dictionaries(st.sampled_from(["app", "tier"]), st.sampled_from(["a", "b"]))
+expressions = st.one_of(
+    st.fixed_dictionaries(
+        {
+            "key": st.sampled_from(["app", "tier", "team"]),
+            "operator": st.sampled_from(["In", "NotIn"]),
+            "values": st.lists(st.sampled_from(["a", "b", "red"]), min_size=1, unique=True),
+        }
+    ),
+    st.fixed_dictionaries(
+        {"key": st.sampled_from(["app", "tier", "team"]), "operator": st.sampled_from(["Exists", "DoesNotExist"])}
+    ),
+)
+selectors = st.fixed_dictionaries(
+    {}, optional={"matchLabels": labels, "matchExpressions": st.lists(expressions, max_size=2)}
+)
+team = st.sampled_from([{}, {"matchLabels": {"team": "red"}}, {"matchLabels": {"team": "blue"}}])
+blocks = st.sampled_from(
+    [
+        {"cidr": "0.0.0.0/0"},
+        {"cidr": "10.0.0.0/29", "except": ["10.0.0.1/32", "10.0.0.4/31"]},
+        {"cidr": "198.51.100.0/24"},
+        {"cidr": "10.0.0.0/30", "except": ["10.0.0.0/30"]},
+        {"cidr": "::/0", "except": ["fd00::2/127"]},
+    ]
+)
+peers = st.one_of(
+    st.fixed_dictionaries({"podSelector": selectors}),
+    st.fixed_dictionaries({"namespaceSelector": team}, optional={"podSelector": selectors}),
+    st.fixed_dictionaries({"ipBlock": blocks}),
+)
+protocols = st.fixed_dictionaries({}, optional={"protocol": st.sampled_from(PROTOCOLS)})
+numbers = st.sampled_from(
+    [{}, {"port": 80}, {"port": 81}, {"port": 80, "endPort": 100}, {"port": "web"}, {"port": "dns"}]
+)
+ports = st.builds(lambda protocol, number: {**protocol, **number}, protocols, numbers)
+
+
+def rules(key: str) -> Any:
+    return st.lists(
+        st.fixed_dictionaries({}, optional={key: st.lists(peers, max_size=2), "ports": st.lists(ports, max_size=3)}),
+        max_size=2,
+    )
+
+
+specs = st.fixed_dictionaries(
+    {
+        "podSelector": selectors,
+        "policyTypes": st.sampled_from([["Ingress"], ["Egress"], ["Ingress", "Egress"]]),
+        "ingress": rules("from"),
+        "egress": rules("to"),
+    }
+)
+policies = st.lists(st.fixed_dictionaries({"namespace": st.sampled_from([*NAMESPACES]), "spec": specs}), max_size=4)
+open_ports = st.lists(
+    st.sampled_from(
+        [
+            {"name": "web", "protocol": "TCP", "containerPort": 80},
+            {"name": "web", "protocol": "TCP", "containerPort": 8080},
+            {"name": "dns", "protocol": "UDP", "containerPort": 53},
+        ]
+    ),
+    max_size=2,
+)
+pods = st.lists(
+    st.fixed_dictionaries({"namespace": st.sampled_from([*NAMESPACES]), "labels": labels, "ports": open_ports}),
+    min_size=1,
+    max_size=5,
+)
+
+
+def compiled(policies: list[Object], pods: list[Object]) -> Ruleset:
+    return compile_rules(
+        [NetworkPolicy(one["namespace"], f"p{at}", one["spec"]) for at, one in enumerate(policies)],
+        [
+            PolicyPod(
+                pod["namespace"],
+                sort_labels(pod["labels"]),
+                (pod["ip"],),
+                tuple(NamedPort(one["name"], one["protocol"], one["containerPort"]) for one in pod.get("ports", [])),
+            )
+            for pod in pods
+        ],
+        NAMESPACES,
+    )
+
+
+@settings(max_examples=25)
+@given(policies, pods, st.booleans())
+def test_the_verdict_equals_the_reference(policies: list[Object], found: list[Object], sixes: bool) -> None:
+    compare(policies, found, sixes)
+
+
+@pytest.mark.slow
+@settings(max_examples=1000)
+@given(policies, pods, st.booleans())
+def test_the_verdict_equals_the_reference_in_many_clusters(
+    policies: list[Object], found: list[Object], sixes: bool
+) -> None:
+    compare(policies, found, sixes)
+
+
+def compare(policies: list[Object], found: list[Object], sixes: bool) -> None:
+    """Compare the verdicts for every pair of pods, an address outside of the cluster, and every port."""
+    members = [{**pod, "ip": f"fd00::{at + 1}" if sixes else f"10.0.0.{at + 1}"} for at, pod in enumerate(found)]
+    made = compiled(policies, members)
+    everyone = [*members, OUTSIDE[sixes]]
+    for source, target, protocol, port in product(everyone, everyone, PROTOCOLS, PORTS):
+        if source is target:
+            continue
+        verdict = accepts(made, Packet(source["ip"], target["ip"], protocol.lower(), port))
+        assert verdict == allowed(policies, NAMESPACES, source, target, protocol, port), (
+            source,
+            target,
+            protocol,
+            port,
+        )
+
+
+def test_a_named_port_is_that_of_the_target_with_the_protocol_of_the_rule() -> None:
+    spec = {"podSelector": {}, "policyTypes": ["Ingress"], "ingress": [{"ports": [{"port": "web", "protocol": "UDP"}]}]}
+    target = {"namespace": "x", "labels": {}, "ip": "10.0.0.1"}
+    named = [
+        {"name": "web", "protocol": "TCP", "containerPort": 80},
+        {"name": "web", "protocol": "UDP", "containerPort": 81},
+        {"name": "dns", "protocol": "UDP", "containerPort": 53},
+    ]
+    made = compiled([{"namespace": "x", "spec": spec}], [{**target, "ports": named}])
+    tried = [(protocol, port) for protocol in ("tcp", "udp") for port in (53, 80, 81)]
+    assert [one for one in tried if accepts(made, Packet("10.0.0.9", "10.0.0.1", *one))] == [("udp", 81)]
+
+
+def test_without_policies_there_are_no_rules() -> None:
+    assert not compiled([], [{"namespace": "x", "labels": {}, "ip": "10.0.0.1"}])
+
+
+def test_with_ipv6_pods_find_each_other_but_not_by_addresses_that_no_policy_names() -> None:
+    spec = {"podSelector": {}, "policyTypes": ["Ingress", "Egress"]}
+    made = compiled([{"namespace": "x", "spec": spec}], [{"namespace": "x", "labels": {}, "ip": "fd00::1"}])
+    for chain in ("egress", "ingress"):
+        assert made.chains[chain][1] == "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept"
+    assert not accepts(made, Packet("fe80::1", "fe80::2", "tcp", 80))
+    assert accepts(made, Packet("fd00::8", "fd00::9", "tcp", 80))
+    alone = compiled([{"namespace": "x", "spec": spec}], [{"namespace": "x", "labels": {}, "ip": "10.0.0.1"}])
+    assert not any("icmpv6" in rule for rules in alone.chains.values() for rule in rules)
+
+
+def test_pods_of_one_policy_share_a_chain() -> None:
+    spec = {"podSelector": {}, "policyTypes": ["Ingress"]}
+    found = [{"namespace": "x", "labels": {"app": str(at)}, "ip": f"10.0.0.{at}"} for at in range(1, 50)]
+    made = compiled([{"namespace": "x", "spec": spec}], found)
+    assert len(made.chains) == 4
+    assert len(made.lookups["ingress4"].elements) == 49

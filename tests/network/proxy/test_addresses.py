@@ -1,0 +1,35 @@
+"""Addresses that Services have from additional ranges."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from orchestrator.client.kinds import SERVICES
+from orchestrator.network.proxy.addresses import LoopbackAddresses
+from orchestrator.network.proxy.dataplane import SimulatedDataplane
+from tests.network.proxy.test_actor import start_proxy
+
+
+class Recorded(LoopbackAddresses):
+    """Records what is made reachable."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.included: list[set[str]] = []
+
+    async def set_extra_addresses(self, addresses: Collection[str]) -> None:
+        self.included.append(set(addresses))
+
+
+async def test_addresses_of_other_ranges_are_made_reachable_while_services_have_them() -> None:
+    addresses = Recorded()
+    async with start_proxy(SimulatedDataplane(), addresses=addresses) as on:
+        await on.service()
+        await on.endpoints("web-1", "10.0.0.1")
+        await on.settle()
+        assert addresses.included == []
+        await on.client.patch(SERVICES, "web", "default", {"spec": {"clusterIPs": ["10.200.0.5"]}})
+        await on.settle()
+        await on.client.delete(SERVICES, "web", "default")
+        await on.settle()
+        assert addresses.included == [{"10.200.0.5"}, set()]

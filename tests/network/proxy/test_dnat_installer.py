@@ -1,0 +1,69 @@
+"""The translator with recorded commands."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from pathlib import Path
+
+import pytest
+
+from orchestrator.network.proxy.dnat_installer import NftablesDnatInstaller
+from orchestrator.network.proxy.errors import RulesError
+from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
+from orchestrator.network.proxy.nftables.kernel import NftablesTable
+from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
+
+ONE, TWO = Endpoint("10.0.0.1", 53), Endpoint("10.0.0.2", 53)
+FRONT = Frontend("UDP", "10.96.0.7", 53)
+
+
+class Hidden(BridgeNetfilter):
+    """Bridges of a kernel without ``br_netfilter`` if ``problem`` is set."""
+
+    problem = ""
+    exposed: tuple[str, ...] = ()
+
+    def enable_for_pods(self, pods: Iterable[str]) -> list[str]:
+        if self.problem:
+            raise RulesError(self.problem)
+        self.exposed = tuple(pods)
+        return []
+
+
+class TranslatorHarness:
+    def __init__(self, folder: Path) -> None:
+        self.commands: list[str] = []
+        self.ended: list[tuple[Frontend, Endpoint]] = []
+        self.bridges = Hidden()
+        self.translator = NftablesDnatInstaller(NftablesTable("t", folder, self.load), self.bridges, self.end)
+
+    async def end(self, lost: Iterable[tuple[Frontend, Endpoint]]) -> None:
+        self.ended.extend(lost)
+
+    async def load(self, commands: str) -> None:
+        self.commands.append(commands)
+
+
+async def test_flows_to_an_endpoint_that_is_gone_end(tmp_path: Path) -> None:
+    on = TranslatorHarness(tmp_path)
+    await on.translator.install_rules([ServicePort(FRONT, "default/dns", (ONE, TWO))], {})
+    assert on.ended == []
+    await on.translator.install_rules([ServicePort(FRONT, "default/dns", (TWO,))], {})
+    assert on.ended == [(FRONT, ONE)]
+
+
+async def test_nothing_is_translated_if_answers_would_bypass_the_rules(tmp_path: Path) -> None:
+    on = TranslatorHarness(tmp_path)
+    on.bridges.problem = "no module"
+    with pytest.raises(RulesError, match="no module"):
+        await on.translator.install_rules([ServicePort(FRONT, "default/dns", (ONE,))], {})
+    assert on.commands == []
+
+
+async def test_only_bridges_of_pods_are_changed(tmp_path: Path) -> None:
+    on = TranslatorHarness(tmp_path)
+    await on.translator.install_rules(
+        [ServicePort(FRONT, "default/dns", (ONE, Endpoint("192.0.2.1", 53), Endpoint("10.0.0.3", 53, True)))],
+        {},
+    )
+    assert on.bridges.exposed == ("10.0.0.3",)

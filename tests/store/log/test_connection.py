@@ -1,0 +1,81 @@
+"""Small writes run on the caller's thread while the disk is fast, and on the connection's thread after a slow write."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from pathlib import Path
+
+import aiosqlite
+import pytest
+
+from orchestrator.store.errors import LogFailed
+from orchestrator.store.log.connection import (
+    BACKOFF_WRITES,
+    MAX_INLINE_BYTES,
+    SLOW_SECONDS,
+    InlineWriteConnection,
+    connect_inline,
+)
+from orchestrator.store.log.sqlite_log import SqliteLog
+from orchestrator.store.raft.entry import HardState, LogEntry
+
+pytestmark = pytest.mark.real_loop
+
+
+class Disk:
+    """A clock that advances by ``seconds`` each time it is read."""
+
+    def __init__(self) -> None:
+        self.now = 0.0
+        self.seconds = 0.0
+
+    def monotonic(self) -> float:
+        self.now += self.seconds
+        return self.now
+
+
+async def test_after_a_slow_write_the_thread_has_the_next_ones() -> None:
+    disk = Disk()
+    connection = await aiosqlite.connect(":memory:", isolation_level=None, check_same_thread=False)
+    prompt = InlineWriteConnection(connection, disk.monotonic)
+    try:
+        assert prompt.should_write_inline(MAX_INLINE_BYTES)
+        assert not prompt.should_write_inline(MAX_INLINE_BYTES + 1)
+        disk.seconds = 2 * SLOW_SECONDS
+        prompt.execute_inline("CREATE TABLE rows (data)", ())
+        assert [prompt.should_write_inline(1) for _ in range(BACKOFF_WRITES + 1)] == [False] * BACKOFF_WRITES + [True]
+        prompt.execute_inline("INSERT INTO rows VALUES (1)", ())
+        assert [prompt.should_write_inline(1) for _ in range(2 * BACKOFF_WRITES + 1)] == [
+            False
+        ] * 2 * BACKOFF_WRITES + [True]
+        disk.seconds = 0.0
+        prompt.execute_inline("INSERT INTO rows VALUES (1)", ())
+        assert prompt.should_write_inline(1)
+    finally:
+        await prompt.close()
+
+
+async def test_a_prompt_log_has_what_was_appended_either_way_and_fails_as_any_other(tmp_path: Path) -> None:
+    log = SqliteLog(tmp_path / "store.db", connect=connect_inline)
+    await log.open()
+    written = [LogEntry(index, 1, b"x" * (MAX_INLINE_BYTES if index % 3 == 0 else 100)) for index in range(1, 20)]
+    for entry in written:
+        await log.append(HardState(1, 1, 0), [entry])
+    await log.close()
+    assert (await log.open()).entries == written
+    await log._run_query("DROP TABLE batches")
+    with pytest.raises(LogFailed, match="no such table"):
+        await log.append(HardState(1, 1, 0), [LogEntry(20, 1, b"")])
+    with pytest.raises(LogFailed, match="no such table"):
+        await log.append(HardState(1, 1, 0), [LogEntry(20, 1, b"")])
+    await log.close()
+
+
+def test_a_process_ends_although_nobody_has_closed_the_log(tmp_path: Path) -> None:
+    program = (
+        "import asyncio, sys; from orchestrator.store.log.connection import connect;"
+        "connection = asyncio.run(connect(sys.argv[1]))"
+    )
+    done = subprocess.run([sys.executable, "-c", program, str(tmp_path / "store.db")], capture_output=True, timeout=20)
+    assert done.returncode == 0
