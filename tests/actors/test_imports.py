@@ -74,7 +74,7 @@ def reachable(graph: dict[str, set[str]], start: str) -> set[str]:
 def test_only_the_listed_modules_import_each_other() -> None:
     known = modules("actors")
     graph = {name: set(imports(tree, known)) - {name} for name, tree in known.items()}
-    assert cycles(graph) == ALLOWED
+    assert sorted(cycles(graph)) == sorted(map(sorted, ALLOWED))
 
 
 def test_a_cycle_through_a_third_module_is_found() -> None:

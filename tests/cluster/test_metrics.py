@@ -86,7 +86,7 @@ async def test_an_unreachable_node_is_logged_once(capsys: pytest.CaptureFixture[
         for _ in range(5):
             await metrics.ask(MeasureNow())
             await system.clock.sleep(15.0)
-    assert capsys.readouterr().out.count("a node gave no figures") == 1
+    assert capsys.readouterr().out.count("a node gave no stats") == 1
 
 
 async def test_other_work_goes_on_while_many_nodes_are_read() -> None:

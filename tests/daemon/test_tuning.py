@@ -5,9 +5,9 @@ import sys
 
 PROGRAM = """
 import resource
-from orchestrator.daemon.process import tune
+from orchestrator.daemon.process import tune_process
 resource.setrlimit(resource.RLIMIT_NOFILE, (256, 2048))
-tune()
+tune_process()
 print(resource.getrlimit(resource.RLIMIT_NOFILE)[0])
 """
 

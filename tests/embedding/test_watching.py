@@ -54,6 +54,6 @@ async def test_an_iterator_does_not_outwait_its_actor() -> None:
         changes = watch_changes(s.system, s.client, ALL, s.fake_api.revision)
         await s.client.create(CONFIGMAPS, config("one"))
         await anext(changes)
-        s.system.kill(next(path for path in s.system.cells if "follower" in path))
+        s.system.kill(next(path for path in s.system.cells if "queueing" in path))
         with pytest.raises(TransportError, match="killed"):
             await anext(changes)

@@ -98,7 +98,7 @@ class SlowProber:
     healthy = True
     asked = 0
 
-    async def ask(self, *probe: Any, **place: str) -> ProbeResult:
+    async def run_probe(self, *probe: Any, **place: str) -> ProbeResult:
         self.asked += 1
         await asyncio.sleep(self.seconds)
         return ProbeResult(self.healthy)

@@ -71,7 +71,7 @@ class Connections:
     def __init__(self) -> None:
         self.certificates: list[bytes] = []
 
-    def renew(self, certificate: bytes, key: bytes) -> None:
+    def renew_certificate(self, certificate: bytes, key: bytes) -> None:
         self.certificates.append(certificate)
 
 

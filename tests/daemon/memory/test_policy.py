@@ -70,6 +70,6 @@ from orchestrator.daemon.memory.policy import DEDICATED, DEDICATED_THRESHOLDS
 DEDICATED.prepare_for_bursts()
 DEDICATED.prepare_for_bursts()
 assert gc.get_threshold() == DEDICATED_THRESHOLDS
-assert gc.callbacks.count(DEDICATED.skipper.observe) == 1
+assert gc.callbacks.count(DEDICATED.skipper.on_gc_pass) == 1
 """
     subprocess.run([sys.executable, "-c", program], check=True)

@@ -35,7 +35,7 @@ async def test_volumes_count_towards_the_limit_of_the_pod(first: int, volumes: i
         return {"a": first, "b": 1, UID: volumes}[name] * MIB
 
     running = {name: RuntimeContainer(name, UID, name, 0, "", "", RunState.RUNNING) for name in "ab"}
-    materials = SimpleNamespace(local_bytes=used, claims=used, open=used, close=used)
+    materials = SimpleNamespace(local_bytes=used, claim_usages=used, open=used, close=used)
     held = pod(limited("a", "2Mi"), limited("b", "3Mi"), initContainers=[limited("init", init)])
     assert (
         await check_storage_limits(

@@ -87,7 +87,7 @@ def test_a_configured_socket_wins(tmp_path: Path) -> None:
 def test_the_usual_sockets_are_found_if_usable(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     absent, file, used = tmp_path / "absent", tmp_path / "file", tmp_path / "used"
     file.touch()
-    monkeypatch.setattr("orchestrator.kubelet.runtime.cri.address.SOCKETS", (absent, file, used))
+    monkeypatch.setattr("orchestrator.kubelet.runtime.cri.address.DEFAULT_SOCKETS", (absent, file, used))
     assert find_socket("", {}) is None
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(str(used))

@@ -12,8 +12,8 @@ from typing import Any, Final
 
 import yaml
 
-from orchestrator.api.openapi.custom_types import from_openapi
-from orchestrator.api.schema import Resource, Subresource, Type, schema
+from orchestrator.api.openapi.custom_types import build_type_from_openapi
+from orchestrator.api.schema import Resource, Subresource, Type, load_schema
 from tests.oracle.cases import APPLY, JSON_PATCH, MERGE, NAMESPACE, STRATEGIC, TABLE, Case, collection, manifests, typed
 from tests.oracle.facts import FILLED_LATER
 from tests.oracle.generated.changes import (
@@ -68,14 +68,14 @@ def kind_of(manifest: Object) -> tuple[Resource, Type]:
     group, _, version = manifest["apiVersion"].rpartition("/")
     if group == GADGETS.group:
         return GADGETS, _gadget()
-    found = schema().kind(group, version, manifest["kind"])
+    found = load_schema().kind(group, version, manifest["kind"])
     assert found is not None, manifest["kind"]
-    return found, schema().type(group, version, manifest["kind"])
+    return found, load_schema().type(group, version, manifest["kind"])
 
 
 @cache
 def _gadget() -> Type:
-    return from_openapi(DEFINITION["spec"]["versions"][0]["schema"]["openAPIV3Schema"])
+    return build_type_from_openapi(DEFINITION["spec"]["versions"][0]["schema"]["openAPIV3Schema"])
 
 
 @cache

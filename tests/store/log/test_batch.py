@@ -38,7 +38,7 @@ def test_any_beginning_of_a_batch_is_damage(length: int) -> None:
 
 def test_a_batch_follows_the_one_before_it_and_no_other() -> None:
     assert decode_batch(BATCH, 5).seal == SEAL
-    with pytest.raises(BatchDamaged, match="one that follows the seal 00000006, found 00000005"):
+    with pytest.raises(BatchDamaged, match="one that follows the checksum 00000006, found 00000005"):
         decode_batch(BATCH, 6)
     after, _ = encode_batch(HardState(2, 1, 9), [], SEAL)
     assert decode_batch(after, SEAL).state == HardState(2, 1, 9)

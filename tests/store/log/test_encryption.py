@@ -104,7 +104,7 @@ async def test_sealed_entries_cannot_change_places_nor_change() -> None:
     ):
         other = MemoryLog()
         await other.append(STATE, harmed)
-        with pytest.raises(LogCorrupt, match="sealed with key"):
+        with pytest.raises(LogCorrupt, match="encrypted with key"):
             await sealed(other, NEW).open()
 
 

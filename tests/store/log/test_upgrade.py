@@ -185,7 +185,7 @@ async def test_a_row_from_another_time_of_the_log_is_refused(path: Path) -> None
     with closing(sqlite3.connect(other.path)) as connection:
         ((data,),) = connection.execute("SELECT data FROM batches WHERE id = 2").fetchall()
     execute(path, "UPDATE batches SET data = ? WHERE id = 2", data)
-    with pytest.raises(LogCorrupt, match="row 2, the batch's header: expected one that follows the seal"):
+    with pytest.raises(LogCorrupt, match="row 2, the batch's header: expected one that follows the checksum"):
         await log.open()
 
 
