@@ -1,8 +1,17 @@
 """Kubernetes played by a cast of actors: the real API, control plane and nodes in one process.
 
-Applications and tests start at ``embedding`` (``from orchestrator import Cluster``), which ``testing`` builds on.
-``daemon`` is the long-lived process, ``cli`` the command ``podium``; ``composition`` creates the cluster for all of
-them. ARCHITECTURE.md follows a request through the packages.
+Applications and tests start at ``embedding`` (``from orchestrator import Cluster``). A package imports only the
+packages that follow it here:
+
+- ``cli`` (the command ``podium``), ``bench`` (the benchmark), ``testing`` (the pytest plugin and simulations),
+  ``config`` (the public import path of the settings)
+- ``daemon`` (the long-lived process), ``embedding`` (a cluster inside a program), ``cluster`` (creates the components)
+- ``ui`` (the web page), ``apiserver``, ``diagnostics`` (``podium why``), ``network`` (Services, DNS, Ingress)
+- ``controllers``, ``kubelet``, ``scheduler``, and the ``client`` through which they reach the API server
+- ``api`` (kinds and their schemas), ``store`` (the replicated key-value store)
+- ``http`` (protocols), ``pki`` (certificates), ``apimachinery`` (what all kinds share), ``version``
+
+ARCHITECTURE.md follows a request through the packages.
 """
 
 from __future__ import annotations

@@ -8,8 +8,16 @@ To add a verb ``podium NAME`` for the objects of any cluster:
 
 A command for the cluster on this machine is a module in this folder and a line in ``COMMANDS``.
 
-Reading order: ``main`` (runs one command), ``commands`` (lists them), ``terminal`` (errors and durations), ``up``,
-``members``, ``down``, ``status``, then the folders ``verb``, ``remote`` (requests to a cluster), ``show`` and
-``describe`` (output), ``store``. This package may import every other one, but heavy packages only inside functions:
-``podium --help`` and ``podium get`` must start fast. Next: ``orchestrator.daemon``.
+In reading order:
+
+- ``main`` (runs one command), ``commands`` (lists the commands), ``errors``, ``hints`` (commands that messages suggest)
+- ``up`` with ``background``, ``last_start``, ``members`` and ``demo``; ``status`` with ``status_view``; ``down``,
+  ``reset``
+- ``token`` with ``joining_roles``, ``join``, ``joined_status`` (nodes on other machines)
+- ``kubeconfig``, ``ui``, ``version``, ``controller``, ``test``, ``fork``, ``simulate``, ``bench``, ``image/``,
+  ``store/``
+- ``verb/``, ``remote/`` (requests to a cluster), ``show/``, ``describe/`` and ``live/`` (output)
+
+This package may import every other one, but heavy packages only inside functions: ``podium --help`` and ``podium get``
+must start fast. Next: ``orchestrator.daemon``.
 """

@@ -48,7 +48,7 @@ def run(options: argparse.Namespace) -> int:
     begin: float | None = None
     if options.snapshot:
         if options.at:
-            raise CommandError("podium fork: a snapshot has one moment: give --at or --snapshot", code=2)
+            raise CommandError("podium fork: a snapshot holds one point in time: give --at or --snapshot", code=2)
         dump, begin = read_snapshot(options.snapshot)
     else:
         with CommandSession.from_options(options) as session:

@@ -70,7 +70,7 @@ def _load_or_create_founders(data_dir: Path, count: int) -> dict[int, str]:
     if path.exists():
         stored = {int(number): address for number, address in json.loads(path.read_text()).items()}
         if len(stored) != count:
-            raise CommandError(f"podium up: {len(stored)} members founded this group, {count} were asked for", code=2)
+            raise CommandError(f"podium up: {len(stored)} members founded this group, {count} were requested", code=2)
         return stored
     data_dir.mkdir(parents=True, exist_ok=True, mode=0o700)
     members = {number: f"tcp://127.0.0.1:{port}" for number, port in enumerate(free_ports(count), 1)}

@@ -173,7 +173,7 @@ def find_foreign_nodes(config: ClusterConfig) -> list[str]:
 
 
 def find_unapplied_settings(config: ClusterConfig, running: datadir.DaemonRecord) -> list[str]:
-    """The settings that were asked for, and that a running daemon does not have."""
+    """The requested settings that a running daemon does not have."""
     defaults = document(ClusterConfig(config.data_dir, ("127.0.0.1", DEFAULT_PORT), history=ArchiveRetention()))
     requested: dict[str, Any] = json.loads(json.dumps(document(config)))
     running_settings = running.settings or requested

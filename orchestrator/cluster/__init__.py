@@ -1,11 +1,16 @@
 """Puts a cluster together: creates every component and decides in which process it runs.
 
-``cluster`` is the composition root: it wires the whole supervision tree. ``components`` creates the components of one
-process, with what ``nodes`` (kubelets and runtimes), ``network`` (proxy and DNS), ``identities``, ``mailboxes`` and
-``specs`` (restart policy) provide; ``pki`` makes the certificates, and ``early_listener`` prepares the port and keys of
-a cluster that starts later. ``fleet`` runs the nodes that somebody adds to a simulated cluster. ``addons`` starts the
-components that need custom kinds: the controllers of KWOK's Stages (from ``kwok_stages``) and the Gateway API router
-(from ``network``). ``placement`` assigns components to worker processes, which ``worker`` sets up. ``membership`` joins
-several processes to one control plane. ``status_report`` and ``metrics`` answer ``podium status`` and ``kubectl top``.
-Called by ``daemon``, ``embedding`` and ``bench``; may import every other package.
+In reading order:
+
+- ``config``, ``kubelet_settings`` (the settings), ``errors``
+- ``runtime`` (the composition root: the whole supervision tree), ``components`` (creates the components of one process)
+  with ``identities``, ``mailboxes`` and ``specs`` (restart policy)
+- ``nodes/`` (kubelets and container runtimes), ``network/`` (addresses, proxy and DNS), ``addons`` (components that
+  need custom kinds), ``host/`` (this machine and process)
+- ``keys`` (certificates), ``early_listener`` (the port and keys of a cluster that starts later)
+- ``placement`` (assigns components to worker processes), ``membership`` (joins processes to one control plane)
+- ``status_report`` (for ``podium status``), ``metrics`` (for ``kubectl top``)
+- ``cleanup``, ``owner_labels`` (find and remove what a killed daemon left behind)
+
+Called by ``daemon``, ``embedding`` and ``bench``; may import every component.
 """

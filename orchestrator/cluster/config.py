@@ -62,11 +62,11 @@ class ClusterConfig:
     encryption_keys: Path | None = None
     """A file of keys, created if missing; the first one encrypts Secrets in the log. None: no encryption."""
     place: dict[str, str] = field(default_factory=dict)
-    """The worker process of each component that runs outside this one. ``composition.placement`` lists the names."""
+    """The worker process of each component that runs outside this one. ``cluster.placement`` lists the names."""
     apiserver: dict[str, Any] = field(default_factory=dict)
     """Settings of the API server by the names of kube-apiserver's flags (``apiserver.flags``)."""
     kubelet: dict[str, Any] = field(default_factory=dict)
-    """Settings of nodes by the names of KubeletConfiguration (``daemon.kubelet_settings``)."""
+    """Settings of nodes by the names of KubeletConfiguration (``cluster.kubelet_settings``)."""
     kubelet_ports: bool | None = None
     """Whether each node serves the API of its kubelet at an HTTPS port.
 
@@ -82,7 +82,8 @@ class ClusterConfig:
     If None, only the store's own history is kept. ``podium up`` turns recording on.
     """
     node_name: str = ""
-    """The name of this process's only node, if it has joined a cluster (``joining``). If empty, nodes are numbered."""
+    """The name of this process's only node, if it has joined a cluster (``daemon.joining``). Empty: nodes are
+    numbered."""
     node_address: str = ""
     """The IP address of the node that ``node_name`` names."""
     kernel: bool = False

@@ -171,6 +171,6 @@ async def connect_to_members(system: System, config: ClusterConfig, peering: Pee
 
 
 def load_member_tls(folder: Path, member: int) -> Tls:
-    """The certificates that ``pki.ensure_member_certificate`` has written."""
+    """The certificates that ``keys.ensure_member_certificate`` has written."""
     name = format_system_name(member)
     return Tls(folder / f"{name}.crt", folder / f"{name}.key", folder / "ca.crt")

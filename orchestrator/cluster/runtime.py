@@ -180,7 +180,7 @@ class ClusterRuntime:
         interned.clear_intern_caches()
 
     async def stop_pods(self) -> None:
-        """Stop the pods of this process's nodes, within the time limit in ``node_factory.stopping``."""
+        """Stop the pods of this process's nodes, within the time limit in ``nodes.stopping``."""
         await self.node_factory.stop_pods([self._kubelet_ref_lookup(name) for name in self._list_node_names()])
 
     async def _start_components(self) -> None:

@@ -28,7 +28,8 @@ class ReportNow(Ask[Any], wire_name="orchestrator.composition.report.ReportNow")
 
 
 class StatusReporter(Actor):
-    """Answers ``ReportNow`` with the status report. The asker is the HTTPS server, which may run in another process."""
+    """Answers ``ReportNow`` with the status report. The sender is the HTTPS server, which may run in another
+    process."""
 
     def __init__(self, report: StatusReportBuilder) -> None:
         self._report = report

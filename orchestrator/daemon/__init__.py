@@ -1,6 +1,7 @@
 """The long-lived process of a cluster, ``python -m orchestrator.daemon``; ``podium up`` starts it.
 
-``process`` runs it from start to signal, ``config`` defines its settings, ``loop`` its event loop. ``datadir`` knows
-its data directory, and the record by which commands find a running daemon. The cluster itself is created by
-``composition``.
+In reading order: ``process`` (runs the daemon from start to signal), ``datadir`` (the data directory, and the record by
+which commands find a running daemon), ``logger``, ``progress``, ``worker`` (sets up a worker process), ``joining/`` (a
+node of a cluster on another machine), ``memory/`` (the memory policy). Next: ``orchestrator.cluster``, which defines
+the settings and creates the components.
 """

@@ -1,16 +1,18 @@
 """A cluster inside a program: started with ``async with``, used from Python, in real or virtual time.
 
-``cluster`` has the public ``Cluster``, which inherits its methods from ``verbs`` (those of kubectl, and its time);
-``blocking`` offers them to code without an event loop, ``https_setup`` serves them over HTTPS. ``clock`` and
-``ready_callbacks`` implement virtual time. ``fields``, ``kind_names``, ``manifests``, ``goal`` and ``watching`` define
-arguments and results of the verbs. ``unmet``, ``evidence`` and ``unschedulable`` explain a failed wait. ``injection``
-is ``cluster.faults``: ``faults`` and ``plan`` define what can fail, ``faulty`` puts it into effect with ``links``
-(whose faults are in ``active_faults``), ``disk`` and ``delayed_watcher``; requests pass the links by ``link_transport``
-and ``https_server``. ``control_routes`` offers time and faults as HTTPS routes, and ``daemon`` is a daemon's cluster
-with these routes. ``pace`` tells whether HTTPS clients wait. ``members`` joins several ``Cluster`` objects into one
-replicated control plane.
+In reading order:
 
-Called by applications, by tests and by ``orchestrator.testing``; may import every other package.
+- ``cluster`` (the public ``Cluster``), ``verbs`` (its methods), ``blocking`` and ``remote`` (for code on another
+  thread)
+- ``fields``, ``kind_names``, ``manifests``, ``goal``, ``watching``, ``errors`` (arguments and results of the verbs)
+- ``unmet``, ``evidence``, ``unschedulable``, ``diagnosis`` (explain a failed wait or the state of an object)
+- ``https_setup``, ``https_server``, ``request_log``, ``webhooks`` (for HTTPS clients), ``system_pods``
+- ``virtual_time/`` (the clock, and programs that run on it)
+- ``faults`` and ``plan`` (what can fail), ``injection/`` (puts faults into effect), ``daemon`` (a daemon's cluster that
+  accepts faults)
+- ``members`` (one control plane of several ``Cluster`` objects), ``forks/`` (copies of other clusters)
+
+Called by applications, by tests and by ``orchestrator.testing``. Next: ``orchestrator.cluster``.
 """
 
 from orchestrator.embedding.cluster import Cluster

@@ -68,7 +68,7 @@ class Cluster(ClusterVerbs):
     ``clock`` is "real", "virtual" or a ``Clock``. Virtual time advances while one of the cluster's methods waits; with
     ``serve`` only in ``advance``, ``wait`` and ``settle``. On a deterministic loop the clock is always the loop's.
     ``begin`` is when virtual time begins, as a datetime or RFC 3339 text: now, or on a deterministic loop always the
-    same moment. ``seed`` needs a deterministic loop, else it raises ``NotDeterministic``. ``namespace`` is used where a
+    same time. ``seed`` needs a deterministic loop, else it raises ``NotDeterministic``. ``namespace`` is used where a
     call names none. ``scheduler`` is a KubeSchedulerConfiguration: an object, the path of a file, or what
     ``scheduler.configuration.read`` returns. ``seat`` makes this cluster one member of a control plane of several.
     ``history`` records every change in ``data_dir`` for a day. ``system_pods`` creates the usual pods of kube-system.
@@ -273,7 +273,7 @@ def _choose_clock(clock: str | Clock, loop: Any, config: ClusterConfig, begin: d
     """The clock to inject. None: the loop's own, which is virtual on a deterministic loop."""
     start_time = None if begin is None else _parse_start_time(begin)
     if start_time is not None and clock != "virtual" and not isinstance(loop, DeterministicLoop):
-        raise ConfigError("begin", 'only virtual time can begin at another moment: clock="virtual"')
+        raise ConfigError("begin", 'only virtual time can begin at another time: clock="virtual"')
     if not isinstance(clock, str):
         return clock
     if clock not in ("real", "virtual"):

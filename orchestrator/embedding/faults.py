@@ -9,7 +9,7 @@ from actors import Actor, Ask, Tell
 
 
 class Kill(Ask[bool], wire_name="orchestrator.embedding.faults.Kill"):
-    """Crash the actor at ``path``; its supervisor restarts it. The answer is False if no actor runs there."""
+    """Crash the actor at ``path``; its supervisor restarts it. The reply is False if no actor runs there."""
 
     path: str
 
@@ -40,7 +40,7 @@ class Partition(Ask[bool], wire_name="orchestrator.embedding.faults.Partition"):
 
 
 class Drop(Ask[bool], wire_name="orchestrator.embedding.faults.Drop"):
-    """Lose this share (0 to 1) of the requests, or of their answers, of users that match ``who``.
+    """Lose this share (0 to 1) of the requests, or of their responses, of users that match ``who``.
 
     This fault and the next five in this file affect all clients, including HTTPS clients. ``who`` is a shell pattern of
     users or User-Agents, ``verb`` one or more verbs such as ``create,patch``, ``path`` a pattern of URL paths
@@ -67,7 +67,7 @@ class Late(Ask[bool], wire_name="orchestrator.embedding.faults.Late"):
 
 
 class Delay(Ask[bool], wire_name="orchestrator.embedding.faults.Delay"):
-    """Delay requests, and the answers, by a random time up to ``seconds``."""
+    """Delay requests, and the responses, by a random time up to ``seconds``."""
 
     seconds: float
     who: str = "*"
@@ -189,7 +189,7 @@ Fault = (
 
 
 class Lost(Tell, wire_name="orchestrator.embedding.faults.Lost"):
-    """Recorded in the trace: a request of ``who`` was lost, or its ``answer`` was."""
+    """Recorded in the trace: a request of ``who`` was lost, or its response if ``answer`` is set."""
 
     who: str
     verb: str

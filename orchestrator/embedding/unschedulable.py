@@ -15,7 +15,7 @@ COUNTED_RESOURCES = ("cpu", "memory")
 def explain_unschedulable(pod: Object, nodes: Sequence[Object], pods: Iterable[Object]) -> str:
     """Explain why no node accepts the pod; "" if some node may fit.
 
-    Example: ``no node fits: 1 not ready, 2 too little cpu (asked 500m, free 200m and 100m)``.
+    Example: ``no node fits: 1 not ready, 2 too little cpu (requested 500m, free 200m and 100m)``.
     """
     if not nodes:
         return "there is no node"
@@ -60,7 +60,7 @@ def _format_reason(reason: str, free: Sequence[str], requested: Mapping[str, int
     if resource == reason:
         return f"{len(free)} {reason}"
     free_text = f"{', '.join(free[:-1])} and {free[-1]}" if len(free) > 1 else free[0]
-    return f"{len(free)} {reason} (asked {_format_amount(resource, requested[resource])}, free {free_text})"
+    return f"{len(free)} {reason} (requested {_format_amount(resource, requested[resource])}, free {free_text})"
 
 
 def _sum_requests_by_node(pods: Iterable[Object]) -> dict[str, dict[str, int]]:

@@ -1,4 +1,4 @@
-"""What the owner of a node decides about it. ``daemon.kubelet_settings`` reads it from the configuration file."""
+"""What the owner of a node decides about it. ``cluster.kubelet_settings`` reads it from the configuration file."""
 
 from __future__ import annotations
 

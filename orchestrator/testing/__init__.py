@@ -1,11 +1,15 @@
 """Tools for tests of applications, and of Podium itself, that need a whole cluster.
 
-``plugin`` is the pytest plugin with its fixtures and the mark ``cluster``; it uses ``shared`` (one cluster for many
-tests) and ``failure`` (the report of a failed test). ``running`` runs a program reproducibly from a seed, and
-``record`` records every message of such a run. ``recorded`` restores the dump of a real cluster or replays its audit
-log. ``swarm`` simulates clusters under faults. ``companion`` runs a cluster beside a command, ``pacing``
-moves its virtual time, and ``envtest`` stands in for its programs. The names here are imported on first use, so
-that other test sessions start as fast as before.
+In reading order:
+
+- ``plugin`` (the pytest plugin: fixtures and the mark ``cluster``) with ``shared`` (one cluster for many tests),
+  ``beside`` (runs the program under test) and ``failure`` (the report of a failed test)
+- ``running`` (runs a program reproducibly from a seed), ``record`` (records every message of such a run)
+- ``companion`` (runs a cluster beside a command), ``pacing`` (advances its virtual time), ``envtest/`` (replaces the
+  programs of envtest)
+- ``swarm/`` (simulates clusters under faults)
+
+The names here are imported on first use, so that the plugin does not slow down other test sessions.
 """
 
 from __future__ import annotations

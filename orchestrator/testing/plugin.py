@@ -235,7 +235,7 @@ async def _record_failure_report(setup: ClusterSetup, cluster: Any, failure: Exc
     try:
         setup.sections = await build_report_sections(cluster, failure)
     except Exception as error:  # an error of the report must not hide the test's own failure
-        setup.sections = [("cluster", f"it could not be asked: {error!r}")]
+        setup.sections = [("cluster", f"its state could not be read: {error!r}")]
     setup.sections.append(("replay", cluster.replay))
 
 

@@ -147,7 +147,7 @@ def test_short_commands_do_not_use_up_an_outage(tmp_path: Path) -> None:
     script = f"{PODIUM}; podium fault outage 30; ! podium get ns && podium advance 30s && podium get ns"
     code, _, err = ended(start(tmp_path, "--virtual", "--", "sh", "-c", script))
     assert code == 0, err
-    assert "its answer broke off" in err
+    assert "its response broke off" in err
 
 
 @pytest.mark.parametrize("start", ["", "runtime: simulated\nbehaviours: "])

@@ -28,7 +28,7 @@ async def test_a_pod_that_fits_on_no_node_is_explained_with_amounts_and_causes()
         text = await failed(cluster)
     assert text == (
         "waited for deployment/web Available: 2 of 3 pods ready\n"
-        "  pod/web-#-#  Pending  no node fits: 1 not ready, 2 too little cpu (asked 500m, free 100m and 100m)\n"
+        "  pod/web-#-#  Pending  no node fits: 1 not ready, 2 too little cpu (requested 500m, free 100m and 100m)\n"
         "  because: deployment/web (you, revision N) -> replicaset/web-# (revision N) -> pod/web-#-# (revision N)\n"
         "  after: node/node-1 (you, revision N) -> pod/web-#-# (revision N)\n"
         "replay: pytest test_web.py::test_it --seed 7"
@@ -88,8 +88,8 @@ def pod(cpu: str, node: str = "", **spec: object) -> Object:
     ("asked", "nodes", "pods", "said"),
     [
         (pod("1"), [], [], "there is no node"),
-        (pod("1"), [node("a", "500m")], [], "no node fits: 1 too little cpu (asked 1, free 500m)"),
-        (pod("1"), [node("a", "2")], [pod("1500m", "a")], "no node fits: 1 too little cpu (asked 1, free 500m)"),
+        (pod("1"), [node("a", "500m")], [], "no node fits: 1 too little cpu (requested 1, free 500m)"),
+        (pod("1"), [node("a", "2")], [pod("1500m", "a")], "no node fits: 1 too little cpu (requested 1, free 500m)"),
         (pod("1"), [node("a", "2", unschedulable=True)], [], "no node fits: 1 cordoned"),
         (pod("1"), [node("a", "2", ready="Unknown")], [], "no node fits: 1 not ready"),
         (pod("1", nodeSelector={"disk": "ssd"}), [node("a", "2")], [], "no node fits: 1 without the label disk=ssd"),

@@ -185,9 +185,9 @@ class ApiConnection:
                 "is this the right kubeconfig?",
             )
         elif isinstance(failure, TimeoutError):
-            reason, advice = f"no answer within {self._timeout:.0f} s", "`podium status` shows its health"
+            reason, advice = f"no response within {self._timeout:.0f} s", "`podium status` shows its health"
         elif type(failure) is http.client.BadStatusLine:
-            reason, advice = "its answer broke off", "`podium status` shows its health"
+            reason, advice = "its response broke off", "`podium status` shows its health"
         else:
             reason = (
                 (failure.strerror if isinstance(failure, OSError) else "") or str(failure) or type(failure).__name__

@@ -1,4 +1,8 @@
-"""``podium store``: run a store without a cluster; check, repair, back up or resize one. One module per subcommand."""
+"""``podium store``: run a store without a cluster; check, repair, back up or resize a store.
+
+One module per subcommand: ``serve``, ``status``, ``member``, ``quota``, ``snapshot``, ``check``, ``repair``,
+``defrag``, ``rotate``. ``gateway`` sends their requests to a running store.
+"""
 
 from __future__ import annotations
 

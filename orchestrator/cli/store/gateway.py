@@ -30,7 +30,7 @@ def send_request(options: argparse.Namespace, path: str, body: dict[str, Any] | 
     """Send a request and return the response. Raises ``CommandError`` when it fails."""
     for response in stream_response(options, path, body):
         return response
-    raise CommandError(f"podium store: no answer to {path}")
+    raise CommandError(f"podium store: no response to {path}")
 
 
 def stream_response(

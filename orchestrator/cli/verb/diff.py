@@ -24,7 +24,7 @@ MAX_FIELDS_PER_OBJECT = 20
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("what", nargs="*", help="deploy/web · pods · deploy,svc -l app=web")
     sessions.add_point_in_time_argument(parser, text="compare with then")
-    sessions.add_point_in_time_argument(parser, "--to", "a later moment (default: now)")
+    sessions.add_point_in_time_argument(parser, "--to", "a later point in time (default: now)")
     parser.add_argument(
         "-f", "--filename", action="append", metavar="FILE", help="show what `podium apply -f FILE` would change"
     )

@@ -1,0 +1,6 @@
+"""Sets up a cluster's network on this machine, and creates the components of ``orchestrator.network``.
+
+In reading order: ``builder`` (creates the proxy, DNS and routers), ``service_range``, ``dual_stack`` and
+``node_addresses`` (choose addresses), ``network_container`` and ``engine_range`` (Docker without root), ``routes`` (to
+other machines), ``nftables_rules``, ``cleanup`` (after killed clusters).
+"""

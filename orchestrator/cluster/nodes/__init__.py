@@ -1,0 +1,9 @@
+"""Creates and stops the nodes of a cluster.
+
+In reading order:
+
+- ``factory`` (a kubelet with its runtime) with ``node_settings``, ``image_disks`` and ``kubelet_ports``
+- ``fleet`` (a kubelet for each Node object of a simulated cluster), ``kwok_stages``
+- ``joined_nodes``, ``remote_nodes``, ``join_record`` (nodes of other machines)
+- ``stopping`` (when the cluster stops), ``shutdown`` (when the machine shuts down)
+"""

@@ -1,4 +1,4 @@
-"""The nodes of other machines that have joined this cluster: an actor answers for the kubelet of each."""
+"""The nodes of other machines that have joined this cluster: a local actor represents the kubelet of each."""
 
 from __future__ import annotations
 

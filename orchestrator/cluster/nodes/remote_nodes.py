@@ -1,4 +1,4 @@
-"""Creates the actor that answers for the kubelet of another machine."""
+"""Creates the actor that represents the kubelet of another machine."""
 
 from __future__ import annotations
 

@@ -1,6 +1,8 @@
 """A node of a cluster whose control plane runs on another machine: ``podium join``.
 
-``discovery`` recognizes the cluster, ``certificates`` asks it for the node's certificate, and ``membership_file`` keeps
-both in the data directory. ``process`` then runs ``node``: the kubelet, the proxy and DNS, which reach the API server
-over HTTPS. The daemon's ``composition`` creates these components, as it does for the nodes of its own machine.
+``bootstrap`` joins with a token: ``discovery`` verifies the cluster, ``certificates`` requests the node's certificate,
+and ``membership_file`` stores both in the data directory. ``registration`` creates the Node object. ``process`` then
+runs ``node``: the kubelet, the proxy and DNS, which ``orchestrator.cluster`` creates and which reach the API server
+through ``relay``. ``renewal`` renews the certificate, and ``removal_watcher`` stops a node that was deleted. ``errors``
+has the errors of a join.
 """

@@ -20,7 +20,7 @@ CLIENT_CERT_NAME = "node"
 
 
 class Membership(msgspec.Struct, frozen=True, kw_only=True):
-    """A node and its cluster. ``settings`` is a document of ``daemon.config``."""
+    """A node and its cluster. ``settings`` is a document of ``cluster.config``."""
 
     url: str
     others: tuple[str, ...] = ()

@@ -1,4 +1,4 @@
-"""The supervision tree of a joined machine: ``composition.cluster`` without a control plane.
+"""The supervision tree of a joined machine: ``ClusterRuntime`` without a control plane.
 
 The components are those of the daemon. Their client sends its requests over HTTPS, all as the node itself.
 """

@@ -1,8 +1,7 @@
 """How a process uses its memory: garbage collection, free pages and large pages.
 
-``policy`` decides what happens when a burst of work begins and when the process becomes idle. It uses
-``collector`` (passes of the garbage collector), ``allocator`` (the C library's heap) and ``large_pages`` (2 MiB pages).
-``housekeeper`` is the actor that detects bursts and rest. Called by the daemon, its worker processes, members of the
-store, embedded clusters, the pytest plugin and the benchmark. Memory for mailboxes is the actor library's own concern
-(``actors/_core/heap.py``).
+``policy`` decides what happens when a burst of work begins and when the process becomes idle. It uses ``collector``
+(passes of the garbage collector), ``allocator`` (the C library's heap) and ``large_pages`` (2 MiB pages).
+``housekeeper`` is the actor that detects bursts and idle periods. Memory for mailboxes is the actor library's own
+concern (``actors/_core/heap.py``).
 """

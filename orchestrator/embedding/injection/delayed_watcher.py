@@ -17,7 +17,7 @@ class DeliverDelayed(Tell, wire_name="orchestrator.embedding.delayed_watcher.Due
 
 
 class DelayedWatcher(Actor):
-    """Passes each watch frame to ``inner`` after ``lag()`` seconds, in order. Flow control bounds the number of held
+    """Passes each watch frame to ``inner`` after ``lag()`` seconds, in order. Flow control bounds the number of delayed
     frames. A message that ``inner`` does not accept is refused, as it is without the wrapper.
 
     Its start raises an error while ``start_fails()``.
@@ -31,7 +31,7 @@ class DelayedWatcher(Actor):
         self._start_fails = start_fails
         self._delayed_frames: deque[Changes | WatchEnded] = deque()
         self._last_due = 0.0
-        """When the newest held frame is due."""
+        """When the newest delayed frame is due."""
 
     async def start(self) -> None:
         if self._start_fails():

@@ -83,11 +83,11 @@ class Faults:
         await self.do(faults.Partition((nodes,) if isinstance(nodes, str) else tuple(nodes)))
 
     async def drop(self, share: float, who: str = "*", *, verb: str = "*", path: str = "*", times: int = 0) -> None:
-        """Lose this share (0 to 1) of the requests: half of the losses hit the request, half its answer."""
+        """Lose this share (0 to 1) of the requests: half of the losses hit the request, half its response."""
         await self.do(faults.Drop(share, who, verb, path, times))
 
     async def delay(self, seconds: float, who: str = "*", *, verb: str = "*", path: str = "*", times: int = 0) -> None:
-        """Delay each request, and each answer, by a random time up to ``seconds``."""
+        """Delay each request, and each response, by a random time up to ``seconds``."""
         await self.do(faults.Delay(seconds, who, verb, path, times))
 
     async def refuse(

@@ -213,7 +213,7 @@ class SimulatedLinks:
         return call.clock or self.clock
 
     async def kill_writer_if_armed(self, user: str) -> None:
-        """A write of ``user`` was applied: kill its author if an ``Ambush`` is set, before the answer arrives."""
+        """A write of ``user`` was applied: kill its author if an ``Ambush`` is set, before the response arrives."""
         path = self.ambushes.pop(user, None)
         if path is not None and self.kill(path):
             self.counts["writer killed"] += 1
@@ -238,8 +238,8 @@ class SimulatedLinks:
 
     def _maybe_drop(self, call: ClientCall, *, is_response: bool) -> None:
         share, active = self.faults.find_strongest(Drop, call, lambda fault: fault.share)
-        # Half of the losses hit requests, half hit answers. Only requests that arrived have an answer, so the chance of
-        # losing an answer is higher.
+        # Half of the losses hit requests, half hit responses. Only requests that arrived have a response, so the chance
+        # of losing a response is higher.
         chance = (share / 2) / (1 - share / 2) if is_response else share / 2
         if share and self.random.random() < chance:
             self._report_loss(call, is_response)
@@ -256,7 +256,7 @@ class SimulatedLinks:
         if seconds > 0.0:
             self.spawn(_send_after_delay(self._clock_for(call), seconds, send), f"late {call.text()} of {call.user}")
             await self._clock_for(call).sleep(seconds * self.random.random())
-            raise TransportError(call.text(), "there was no answer in time")
+            raise TransportError(call.text(), "there was no response in time")
 
 
 async def _send_after_delay(clock: Clock, seconds: float, send: Callable[[], Coroutine[Any, Any, Any]]) -> None:

@@ -1,7 +1,7 @@
 """The node side of the Container Storage Interface: drivers register on a socket and mount volumes for pods.
 
 Read ``root`` (the directories that drivers share with the kubelet), ``drivers`` (registration), ``driver`` (calls),
-``csi_node`` (CSINode), ``volume_spec`` (pure: what is asked of a driver), ``volumes`` (the mounts of pods),
+``csi_node`` (CSINode), ``volume_spec`` (pure: the requests to a driver), ``volumes`` (the mounts of pods),
 ``expansion`` (larger claims), ``ledger`` (what is mounted, kept across restarts). Everything needs the extra ``cri``;
 nothing is imported from it before the first driver registers.
 """

@@ -1,0 +1,6 @@
+"""The node itself: its Node and Lease objects, its resource usage and its shutdown.
+
+In reading order: ``objects`` (pure: builds the objects), ``reporter`` (writes them), ``registrations`` and
+``heartbeats`` (shared by the kubelets of a process), ``usage``, ``shutdown`` (pure: the order in which pods end),
+``skewed_clock``.
+"""

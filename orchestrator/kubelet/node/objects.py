@@ -29,7 +29,7 @@ HEARTBEAT_SLOTS = 10
 """Slots of the heartbeat interval, one second apart by wall clock. The heartbeats of a slot arrive together and share a
 commit. A node keeps its slot, so it still renews its lease every ten seconds."""
 SLOT_NODES = 10
-"""The least number of nodes that send their heartbeats at the same moment (slot), unless the cluster has fewer."""
+"""The least number of nodes that send their heartbeats at the same time (slot), unless the cluster has fewer."""
 STATUS_HEARTBEATS = 30
 """The number of heartbeats between two writes of an unchanged node status: five minutes."""
 SHUTTING_DOWN = "node is shutting down"

@@ -1,0 +1,11 @@
+"""The life cycle of one pod: observe its state, plan the next actions, execute them.
+
+In reading order:
+
+- ``pod`` (a typed view of the object), ``qos``, ``observed`` (what runs), ``state`` (all that the kubelet knows of a
+  pod)
+- ``worker`` (the loop), ``wake_queue`` (when it runs next)
+- ``plan``, ``termination_plan``, ``restart``, ``backoff`` (pure: decide what to do), ``action``
+- ``executor``, ``hook`` (lifecycle hooks), ``events``, ``terminations`` (counts ended containers)
+- ``resize`` (pure), ``resizer`` (in-place resize)
+"""

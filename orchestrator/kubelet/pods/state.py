@@ -61,7 +61,7 @@ class PodState:
         self.uid, self.namespace, self.name = intern(meta.uid), intern(meta.namespace), intern(meta.name)
         self.observed = ObservedPod(start_time=self._pod.start_time() or now)
         self.needs_object: bool | None = None
-        """Whether the node's ``VolumeManager`` need the whole object; None if they were not asked since the pod last
+        """Whether the node's ``VolumeManager`` needs the whole object; None if that is unknown since the pod last
         changed.
         """
         self.syncing = False

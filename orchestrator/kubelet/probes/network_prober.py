@@ -43,7 +43,7 @@ class NetworkProber:
         except TimeoutError:
             if probe.exec is not None:
                 return ProbeResult(False, ExecTimeout(probe.exec.command, seconds).message)
-            return ProbeResult(False, f"no answer within {seconds:g}s")
+            return ProbeResult(False, f"no response within {seconds:g}s")
         except (OSError, RuntimeFailure, ValueError) as failure:
             return ProbeResult(False, str(failure))
 

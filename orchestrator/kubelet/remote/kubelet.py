@@ -1,4 +1,4 @@
-"""The actor that answers for the kubelet of a node on another machine."""
+"""The actor that represents the kubelet of a node on another machine."""
 
 from __future__ import annotations
 

@@ -1,7 +1,12 @@
 """Container runtimes behind one interface, which only the kubelet uses.
 
-In reading order: ``runtime`` (the interface), ``errors``, ``exec``, and the implementations: ``simulated`` with
-``behaviour``, ``stage`` and ``simulated_responses`` (no real programs), ``process/`` (processes of this machine),
-``docker/`` (a Docker engine), ``cri/`` (containerd and CRI-O). All of them pass
-``tests/kubelet/runtime_conformance.py``. ``slow`` adds latency to the simulated runtime.
+In reading order: ``runtime`` (the interface), ``errors``, and the implementations, all of which pass
+``tests/kubelet/runtime_conformance.py``:
+
+- ``simulated`` (no real programs) with ``simulated_world``, ``behaviour``, ``stage`` and ``simulated_responses``;
+  ``slow`` adds latency
+- ``process/`` (processes of this machine) with ``images/`` (built-in programs)
+- ``docker/`` (a Docker engine), ``cri/`` (containerd and CRI-O)
+
+Shared by the implementations: ``exec``, ``image_name``, ``image_user``, ``pod_cgroup``.
 """

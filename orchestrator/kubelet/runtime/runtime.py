@@ -92,7 +92,7 @@ class Mount(msgspec.Struct, frozen=True):
     target: str
     read_only: bool = False
     propagation: str = ""
-    """``rslave`` to see later mounts of the node below it, ``rshared`` for both directions."""
+    """The mount propagation: ``rslave`` to see later mounts of the node below it, ``rshared`` for both directions."""
 
 
 class Device(msgspec.Struct, frozen=True):
@@ -175,11 +175,11 @@ class Confinement(msgspec.Struct, frozen=True):
     """The profiles of the kernel's security modules. Empty values are the runtime's defaults."""
 
     seccomp: str = ""
-    """``unconfined`` or the JSON of a profile."""
+    """The seccomp profile: ``unconfined`` or the JSON of a profile."""
     apparmor: str = ""
-    """``unconfined`` or the name of a profile that is loaded on the node."""
+    """The AppArmor profile: ``unconfined`` or the name of a profile that is loaded on the node."""
     selinux: tuple[str, ...] = ()
-    """``user:``, ``role:``, ``type:`` and ``level:`` followed by their values."""
+    """The SELinux options: ``user:``, ``role:``, ``type:`` and ``level:`` followed by their values."""
     unmasked_proc: bool = False
 
 

@@ -27,7 +27,7 @@ class Stage:
     def __init__(self, clock: Clock, pod: str, name: str, image: str, arguments: tuple[str, ...]) -> None:
         self.clock = clock
         self.pod = pod
-        """``namespace/name``."""
+        """The pod as ``namespace/name``."""
         self.name = name
         self.image = image
         self.arguments = arguments

@@ -1,7 +1,12 @@
 """The volumes of pods on a node.
 
-In reading order: ``sources`` (ConfigMaps, Secrets and tokens, cached), ``readers`` (the users and groups of a pod),
-``payload`` (the files of a volume), ``ownership`` (their group and modes), ``atomic`` (replaces all files of a
-directory at once), ``claimed`` (PersistentVolumes), ``volumes`` (creates and locates every kind of volume),
-``resolve_sub_path``.
+In reading order:
+
+- ``volume_manager`` (the interface), ``simulated_volume_manager``, ``host_volume_manager`` (for real containers)
+- ``volumes`` (creates and locates every kind of volume), ``sub_path``, ``removal``
+- ``sources`` (ConfigMaps, Secrets and tokens, cached), ``certificates``, ``trust_bundles``, ``payload`` (the files of a
+  volume), ``atomic`` (replaces all files of a directory at once)
+- ``access`` (the users and groups of a pod), ``ownership`` (the group and modes of files)
+- ``memory`` and ``limits`` (``emptyDir``), ``image``, ``claimed`` (PersistentVolumes)
+- ``mounts`` (CSI and NFS), ``nfs``, ``mount_timeout``
 """

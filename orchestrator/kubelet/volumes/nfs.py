@@ -111,7 +111,7 @@ async def run_program(*command: str, seconds: float) -> tuple[int, str]:
             program.kill()
             async with asyncio.timeout(KILL_SECONDS):
                 await program.wait()
-        return -1, f"no answer within {seconds:g} s"
+        return -1, f"no response within {seconds:g} s"
     return program.returncode or 0, output.decode(errors="replace").strip()
 
 

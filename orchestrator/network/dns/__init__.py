@@ -4,5 +4,5 @@ Containers ask it on port 53 of the cluster's DNS address. It reads Services and
 import ``actors``, ``apimachinery``, ``api`` and ``client``.
 
 In reading order: ``zone`` (the names in the cluster), ``resolver`` (pure: from query to reply), ``upstream`` (forwards
-queries), ``server`` (the actor), ``resolv`` (``resolv.conf`` files).
+queries), ``aliases`` (follows CNAMEs), ``server`` (the actor), ``resolv`` (``resolv.conf`` files).
 """

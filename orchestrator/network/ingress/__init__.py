@@ -9,6 +9,7 @@ controller of another class, such as ingress-nginx, can run beside it.
 | ``certificates`` | the certificate for each host |
 | ``backends`` | the endpoints of a Service, for Gateway API too |
 | ``forwarder`` | sends a request to an endpoint and streams the response back |
+| ``mirroring`` | sends copies of requests to mirror backends |
 | ``listener`` | the HTTP and HTTPS servers |
 | ``router`` | the actor: watches the objects, updates the table and the status of the Ingresses |
 """

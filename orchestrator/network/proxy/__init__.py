@@ -7,17 +7,19 @@ One ``ServiceProxy`` actor per node or daemon owns the listeners; ``orchestrator
 |---|---|
 | ``candidates`` | pure: the endpoints in the EndpointSlices of a Service |
 | ``topology`` | pure: which of them serve the clients of which node |
-| ``sources`` | pure: which clients a load balancer's addresses are open to |
+| ``source_ranges`` | pure: which clients a load balancer's addresses are open to |
 | ``service_ports`` | pure: the service ports of a Service: addresses and ports to connect to, each with its endpoints |
 | ``plan`` | pure: which service ports to open, close and update |
 | ``balancer`` | chooses the endpoint for a new connection |
 | ``dataplane`` | the interface that executes a plan, with a simulated implementation |
-| ``userspace``, ``tcp``, ``udp`` | the implementation with asyncio forwarders |
-| ``translation``, ``translator`` | the kernel's rules that take pods from a Service address to an endpoint |
+| ``userspace``, ``tcp``, ``udp``, ``listening`` | the implementation with asyncio forwarders |
+| ``dnat_rules``, ``dnat_installer`` | the kernel's rules that take pods from a Service address to an endpoint |
 | ``addresses`` | makes ClusterIPs reachable on this machine |
+| ``health`` | serves the health checks of load balancers |
 | ``actor`` | watches Services and EndpointSlices, plans, executes |
 | ``policy/`` | enforces NetworkPolicies |
 | ``nftables/`` | loads rules into tables of the cluster's own |
+| ``errors`` | the error for rules that the kernel rejects |
 
 Next: ``orchestrator/network/dns``.
 """

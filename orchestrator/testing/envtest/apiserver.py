@@ -97,7 +97,7 @@ def _create_serving_certificate(folder: Path, host: str) -> None:
 def load_pki(flags: ApiServerFlags) -> Pki:
     """The keys that the flags name. Raises ``FlagError``."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.num_tickets = 0  # as in ``certs.server_context``
+    context.num_tickets = 0  # as in ``pki.certificates.server_context``
     context.set_alpn_protocols(["http/1.1"])
     client_ca, signing = "", b""
     with _flag_errors("tls-cert-file"):

@@ -197,7 +197,7 @@ class ScenarioRunner:
             self.acknowledged.append(AcknowledgedWrite(f"{CONFIGMAPS.prefix}default/{name}", revision, value))
 
     async def _retry_until_acknowledged(self, action: Callable[[Cluster], Awaitable[T]]) -> T | None:
-        """Repeat ``action`` until a server acknowledges it. A refusal of the user's request is a violation."""
+        """Repeat ``action`` until a server acknowledges it. A rejected request of the user is a violation."""
         clock = self._cluster.clock
         end = clock.monotonic() + USER_SECONDS
         reason = ""

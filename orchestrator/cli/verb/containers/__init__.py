@@ -1,0 +1,4 @@
+"""The verbs that connect to running containers.
+
+In reading order: ``logs``, ``exec``, ``attach``, ``cp``, ``port_forward``.
+"""

@@ -23,8 +23,8 @@ Address = tuple[str, int]
 class TcpRelay:
     """Listens from ``open`` to ``close``, which also ends the open connections.
 
-    Each connection to ``frontend`` is forwarded to the first address in ``backs`` that accepts it, because the program
-    may listen on only one IP family.
+    Each connection to ``frontend`` is forwarded to the first address in ``backends`` that accepts it, because the
+    program may listen on only one IP family.
     """
 
     def __init__(self, frontend: Address, *backends: Address) -> None:
@@ -85,7 +85,7 @@ class UdpRelay(asyncio.DatagramProtocol):
     """Forwards datagrams from ``frontend`` to a pod, through one socket for each client so that replies can be routed
     back.
 
-    UDP does not tell whether a program receives the datagrams, so only the first address in ``backs`` is used.
+    UDP does not tell whether a program receives the datagrams, so only the first address in ``backends`` is used.
     """
 
     def __init__(self, frontend: Address, *backends: Address) -> None:

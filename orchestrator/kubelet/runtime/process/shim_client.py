@@ -87,7 +87,7 @@ class ShimClient:
         try:
             return await asyncio.wait_for(asyncio.shield(future), CALL_SECONDS)
         except TimeoutError:
-            raise RuntimeFailure("ShimSilent", f"{frame[0]}: no answer within {CALL_SECONDS:g} s") from None
+            raise RuntimeFailure("ShimSilent", f"{frame[0]}: no response within {CALL_SECONDS:g} s") from None
 
     async def _read_frames(self, reader: asyncio.StreamReader) -> None:
         try:

@@ -3,7 +3,8 @@
 | module, in reading order | contents |
 |---|---|
 | ``ruleset`` | pure: a table's chains, sets and maps, and the commands that turn one state into another |
-| ``kernel`` | loads commands with the program ``nft``, one transaction each |
+| ``kernel`` | loads commands with libnftables or the program ``nft``, one transaction each |
+| ``loader``, ``worker`` | the process that runs libnftables |
 | ``bridges`` | makes traffic inside a bridge visible to the rules |
 | ``flows`` | ends UDP flows to endpoints that are gone |
 """

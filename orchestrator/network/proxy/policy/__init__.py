@@ -5,6 +5,7 @@
 | ``pod`` | pure: what the rules need to know of a pod |
 | ``ports``, ``peers`` | pure: the matches of a policy rule's ports and peers |
 | ``rules`` | pure: the rule set for all policies, pods and namespaces |
+| ``filter`` | loads the rule set into the kernel |
 | ``enforcer`` | the actor that watches them and keeps the kernel's rules up to date |
 
 ``orchestrator/network/proxy/nftables`` has the rule set's type and the program that loads it.
