@@ -1,32 +1,28 @@
 """An actor library for asyncio: serial actors, bounded mailboxes, supervision, remote nodes and injected time.
 
 The library is independent of ``orchestrator``, which is built on it. The numbered guarantees are in
-``docs/SEMANTICS.md``, the manual is ``docs/actors.md``. Modules in reading order:
+``docs/SEMANTICS.md``, the manual is ``docs/actors.md``. Modules and packages in reading order:
 
 - The API: ``message`` (message types), ``actor`` (the base class), ``context`` (what an actor can do), ``ref``
-  (addresses), ``many`` (asks many refs), ``system`` (starts and stops everything), ``errors``.
-- Message delivery: ``codec`` (frames), ``call`` and ``trace`` (their header), ``accepted`` (the message types of an
-  actor), ``mailbox`` (bounds and overflow policies), ``runtime`` (the services that actors share), ``cell`` (the
-  runtime state of one actor), ``worker`` (the tasks that run handlers), ``parked`` (how idle workers wait), ``current``
-  (the running actor), ``asks`` (pending replies), ``dead_letters``, ``heap`` (keeps freed memory).
-- Life cycle: ``supervision`` (child specs and strategies as data), ``instances`` (creates them), ``lifecycle``
-  (starts and stops them), ``restart_manager`` (restarts them), ``keyed`` (an actor for each key), ``exit`` (why they
-  ended), ``links``, ``owned`` (their tasks), ``abandon`` (work that nobody waits for), ``timer``, ``clock``, ``drain``
-  (finishes work before a stop), ``shutdown`` (the end of a system), ``signals`` (SIGTERM).
-- Other processes and machines: ``remoting``. State that outlives the process: ``durable``.
+  (addresses), ``system`` (starts and stops everything), ``errors``.
+- Message delivery: ``codec`` (frames), ``trace`` (what caused a message), ``mailbox`` (bounds and overflow policies),
+  ``dead_letters``.
+- Life cycle: ``supervision`` (child specs and strategies as data), ``exit`` (why an instance ended), ``timer``,
+  ``clock``.
+- ``_core/``: the private implementation, which runs handlers, and starts, restarts and stops actors.
+- Other processes and machines: ``remoting/``. State that outlives the process: ``durable/``.
 - Observability: ``log``, ``statistics``, ``metrics`` (Prometheus), ``spans`` (OpenTelemetry), ``watchdog`` (blocked
   event loop).
-- Built on the above: ``names``, ``groups``, ``stream``, ``topic``, ``router`` with ``ring`` (consistent hashing),
-  ``pool``, ``jobs`` with ``job`` (stored jobs), ``machine`` (state machines), ``blocking`` (threads and
-  processes).
-- For tests of applications: ``testing``.
+- Built on the above: ``patterns/`` (groups, streams, topics, pools, state machines), ``router``, ``jobs`` with ``job``
+  (stored jobs), ``blocking`` (threads and processes).
+- For tests of applications: ``testing/``. For compatibility with older releases: ``compiled``.
 
 Two groups of modules import each other, partly for types only. ``tests/actors/test_imports.py`` allows no other cycles:
 
-- ``cell``, ``ref``, ``runtime``, ``current``, ``durable.claims``: a ref leads to its actor's cell, the cell knows its
-  own ref, and both use the runtime, which lists the cells and the claims on their keys.
-- ``actor``, ``context``, ``system``, ``instances`` and ``key_proxy``, ``placement``, ``process`` of ``remoting``: an
-  actor reaches the system through its context, and the system creates actors.
+- ``ref``, ``_core.cell``, ``_core.runtime``, ``_core.current``, ``durable.claims``: a ref leads to its actor's cell,
+  the cell knows its own ref, and both use the runtime, which lists the cells and the claims on their keys.
+- ``actor``, ``context``, ``system``, ``_core.instances`` and ``key_proxy``, ``placement``, ``process`` of ``remoting``:
+  an actor reaches the system through its context, and the system creates actors.
 """
 
 import sys

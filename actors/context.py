@@ -262,8 +262,7 @@ class Context:
         return await self._system.blocking(function, *args)
 
     def forward(self, to: Ref[Any]) -> Any:
-        """Pass the current message on unchanged, as in ``return self.context.forward(to)``; ``to`` replies to the
-        asker.
+        """Pass the current message on unchanged, as in ``return self.context.forward(to)``. ``to`` sends the reply.
 
         The message keeps its priority. If the mailbox of ``to`` makes a tell wait for room, this actor waits before it
         handles its next message. A message that is not taken becomes a dead letter.

@@ -162,7 +162,7 @@ async def submit(
     """Give ``message`` as a job to the ``Jobs`` actor ``ref``. Returns when the job is stored, without waiting for it.
 
     Jobs of a higher ``priority`` begin first. If there is a job with this ``id`` already, that one is returned, so that
-    a submission whose answer was lost can be repeated. Raises ``Refused("full")``.
+    a submission whose reply was lost can be repeated. Raises ``Refused("full")``.
     """
     system = ref._system
     system.codec.encode_envelope(type(message), None)  # Raises ``Unpackable`` if workers could not decode the message.

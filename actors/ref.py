@@ -344,7 +344,7 @@ class Ref(Address, Generic[P]):
         A reply of None is reported as unhandled, because a handler without a case for the message returns None.
         """
         if body == PLAIN:
-            return Refused(UNHANDLED, f"{self.path} gave no answer to {cls.__qualname__}")
+            return Refused(UNHANDLED, f"{self.path} gave no reply to {cls.__qualname__}")
         return Refused("undecodable", f"{self.path} answered {cls.__qualname__} with something else: {error}")
 
     async def _wait_for_room(self, room: asyncio.Future[bool]) -> bool:

@@ -19,8 +19,7 @@ POLL_SECONDS = 0.01
 
 
 async def drain(root: Cell, seconds: float, has_other_work: Callable[[], bool] = lambda: False) -> bool:
-    """Wait at most ``seconds`` until ``root`` and the actors below it have no work, and ``has_other_work`` returns
-    False.
+    """Wait at most ``seconds`` until neither the tree at ``root`` nor ``has_other_work`` reports work.
 
     Returns False on timeout. Actors on other nodes cannot all be checked at the same instant: they count as finished
     when they had no work in two successive rounds, and have handled nothing in between.

@@ -32,8 +32,7 @@ class SupervisorActor(Actor):
             await self.context.spawn(spec)
 
     async def on_child_exit(self, child: Ref[Any], exit: Exit) -> None:
-        """Does nothing: the restart manager enforces the restart limit, and other final exits of children are no
-        failure."""
+        """Does nothing: the restart manager enforces the restart limit, and no other final exit is a failure."""
 
 
 class Root(Actor):

@@ -1,10 +1,13 @@
-"""State of actors that outlives the process.
+"""State of actors that outlives the process: the fields that are marked ``Durable``.
 
-``Durable`` marks the fields of an actor that are stored, ``fields`` finds them when the first actor of a class is
-created, ``saver`` loads and saves those of one instance, ``journal`` commits the changes of all actors together, and
-``store`` says what a database must do, as ``sqlite``, ``etcd`` and ``postgres`` do. ``claims`` holds the keys of a
-system that shares its database, and ``parent`` leads from a worker process to the store. A system without a store
-imports only the first two.
+Modules in reading order:
+
+- One actor: ``fields`` (finds the durable fields of a class), ``hooks`` (adds loading and saving to ``start`` and
+  ``stop``), ``key`` (where the state is stored), ``saver`` (loads and saves the state of one instance).
+- One system: ``journal`` (commits the changes of all actors together), ``claims`` (the keys that it holds in a shared
+  database).
+- Databases: ``store`` (their interface), ``sqlite``, ``etcd`` with ``etcd_client``, ``postgres``, and ``parent`` (a
+  worker process uses the store of its parent).
 """
 
 from __future__ import annotations

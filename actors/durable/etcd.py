@@ -238,8 +238,7 @@ class EtcdSession:
         await self._write_under_lease(lease, operations)
 
     def _build_operations(self, change: Change) -> list[Any]:
-        """Build the etcd operations that store ``change``. Its events are one value, under the number of the first
-        event."""
+        """Build the etcd operations that store ``change``. Its events are one value, under the first one's number."""
         name = self._build_key("states", change.key)
         first, end = self._build_event_range(change.key)
         operations: list[Any] = []

@@ -61,7 +61,7 @@ class EtcdClient:
                 if self._endpoints[0] == endpoint:  # Otherwise another call has already moved on.
                     self._endpoints.append(self._endpoints.pop(0))
                 if is_last or not safe:
-                    raise OutcomeUnknown(f"no answer of {url}: {str(error) or type(error).__name__}") from error
+                    raise OutcomeUnknown(f"no response from {url}: {str(error) or type(error).__name__}") from error
         raise AssertionError("the last attempt returns or raises")
 
 

@@ -1,0 +1,5 @@
+"""Common ways to combine actors. ``actors`` exports their public names.
+
+``many`` (asks many refs at once), ``groups`` (named sets of actors), ``stream`` (sends with backpressure), ``topic``
+(publish and subscribe), ``pool`` (workers behind one address), ``machine`` (state machines).
+"""

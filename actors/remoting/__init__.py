@@ -10,5 +10,6 @@ lists the guarantees. Modules in reading order:
 - Messages: ``ref`` (the address of a remote actor), ``peer`` (sends to and receives from one node), ``outbox``
   (messages waiting for credit), ``remote_ask``, ``watches``, ``chase`` (detects ask cycles over several nodes).
 - Worker processes: ``process`` (starts one), ``worker`` (its main program), ``placement`` (runs actors there).
+- Shared stores: ``key_proxy`` (forwards to the node that holds a key).
 - ``errors`` and ``statistics``.
 """

@@ -18,8 +18,7 @@ from actors.supervision import Backoff
 CONNECT_SECONDS = 10.0
 """How long ``connect`` waits for the first connection by default."""
 BACKOFF = Backoff(initial=0.05, maximum=10.0, factor=2.0, jitter=0.5)
-"""The back-off between attempts: it finds a restarted node quickly, and spreads the attempts of many nodes by
-jitter."""
+"""The back-off between attempts. It finds a restarted node quickly; its jitter spreads the attempts of many nodes."""
 TRANSIENT = ("busy", "late", "duplicate", "replaced", "stopped", "lost", "frame")
 """The rejection codes after which another attempt may succeed."""
 
@@ -49,7 +48,7 @@ class Dialer:
     async def connected(self, seconds: float) -> None:
         """Wait for the first connection. Raises ``Unreachable`` and ``PeerRefused``."""
         if not await wait_until_done(self._remoting.clock, seconds, [self._connected]):
-            raise Unreachable(self.address, seconds, str(self._failure or "no answer"))
+            raise Unreachable(self.address, seconds, str(self._failure or "no response"))
         error = self._connected.exception()
         if error is not None:
             raise error

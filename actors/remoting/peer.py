@@ -62,8 +62,7 @@ class Peer:
         self.asked: dict[int, Ref[Any]] = {}
         """Unanswered asks of local actors to this peer, by correlation ID."""
         self.redeliverable_frames: dict[int, Frame] = {}
-        """The frames of pending asks to keyed actors, which go to the next holder if the peer stops before it handles
-        them."""
+        """The frames of pending asks to keyed actors. If the peer stops first, they go to the next holder."""
         self.watching = OutgoingWatches(connection)
         self.watched = IncomingWatches(connection)
         self.forwarded: dict[int, tuple[Ref[Any], int]] = {}

@@ -153,7 +153,7 @@ class NodeProcess(Actor):
         settings = WorkerSettings(
             self._name, system.name, secret.key, descriptor, loop, self._setup, args, system.remoting.limits, store
         )
-        assert process.stdin is not None, "it was asked for"
+        assert process.stdin is not None, "the process was started with a pipe as stdin"
         process.stdin.write(msgspec.json.encode(settings) + b"\n")
         # The process has ended, which is detected below.
         with contextlib.suppress(BrokenPipeError, ConnectionResetError):

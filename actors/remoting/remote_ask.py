@@ -50,7 +50,7 @@ class RemoteAsk:
         self._callbacks += (function,)
 
     def run_callbacks(self) -> None:
-        """The asker waits no longer: it has an answer, or its node is lost."""
+        """The asker waits no longer: it has a reply, or its node is lost."""
         callbacks, self._callbacks = self._callbacks, ()
         for function in callbacks:
             self.peer.call_soon(function, self)

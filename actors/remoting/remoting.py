@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from actors.clock import Clock
 
 REFUSAL_WINDOW_SECONDS = 10.0
-"""Each kind of refusal is logged once per window; further ones are only counted."""
+"""Each kind of connection error is logged once per window; further ones are only counted."""
 
 
 class Closeable(Protocol):
@@ -68,7 +68,7 @@ class Remoting:
         self._listeners: list[Listener] = []
         self._waiters: dict[str, dict[asyncio.Future[None], None]] = {}
         self._incarnation = 0
-        self._last_logged: dict[str, float] = {}  # when a refusal with this code was last logged
+        self._last_logged: dict[str, float] = {}  # when an error with this code was last logged
 
     @property
     def clock(self) -> Clock:
@@ -241,7 +241,7 @@ class Remoting:
         return new.dialer == (self.system.name < hello.node)
 
     def _record_violation(self, connection: NodeConnection, violation: ConnectionViolation) -> None:
-        """Count a refusal, and log the first of its kind per window."""
+        """Count a violation, and log the first of its kind per window."""
         code = violation.code
         self.refusals[code] += 1
         now = self.clock.monotonic()

@@ -2,7 +2,8 @@
 
 ``loop`` (virtual time, callbacks in seeded order), ``clock`` (time advanced by the test, on any loop), ``network`` (an
 in-memory network with delays, losses, duplicates and partitions), ``probe`` (an actor that records its messages),
-``store`` (keeps ``Durable`` fields in memory), ``plugin`` (for pytest: virtual time for every async test).
+``store`` (keeps ``Durable`` fields in memory), ``plugin`` (for pytest: virtual time for every async test),
+``seed`` (parses seeds on a command line).
 """
 
 from actors.testing.clock import SimulatedClock

@@ -1,10 +1,9 @@
 """A pytest plugin: runs async tests in virtual time and fails those that leave tasks, actors or timers behind.
 
-Load it with ``pytest_plugins = ["actors.testing.plugin"]``; it requires pytest-asyncio 1.5 or newer and
-its setting ``asyncio_mode = auto``. Tests marked
-``real_loop`` or ``e2e`` use an ordinary event loop. ``--seed N`` permutes the order of ready callbacks by that seed
-(``random`` chooses one); ``--seeds K`` runs each test with K consecutive seeds, starting at N. A failing test prints
-the command that repeats its order.
+Load it with ``pytest_plugins = ["actors.testing.plugin"]``; it requires pytest-asyncio 1.5 or newer and its setting
+``asyncio_mode = auto``. Tests marked ``real_loop`` or ``e2e`` use an ordinary event loop. ``--seed N`` permutes the
+order of ready callbacks by that seed (``random`` chooses one); ``--seeds K`` runs each test with K consecutive seeds,
+starting at N. A failing test prints the command that repeats its order.
 """
 
 from __future__ import annotations
@@ -76,7 +75,7 @@ def nothing_remains(request: pytest.FixtureRequest) -> Iterator[None]:
     loop.run_until_complete(asyncio.sleep(LINGER_SECONDS if isinstance(loop, DeterministicLoop) else 0))
     remaining = [*_describe_running_systems(loop), *_describe_pending_tasks(loop), *_describe_pending_timers(loop)]
     if remaining:
-        pytest.fail("remains after the test:\n  " + "\n  ".join(remaining), pytrace=False)
+        pytest.fail("left behind by the test:\n  " + "\n  ".join(remaining), pytrace=False)
 
 
 def _describe_running_systems(loop: asyncio.AbstractEventLoop) -> list[str]:

@@ -48,13 +48,13 @@ _match_version = re.compile(r"v([1-9][0-9]*)(?:(alpha|beta)([1-9][0-9]*))?").ful
 
 
 def build_api_versions(address: str) -> Object:
-    """`/api`: the versions of the core group; ``address`` is the server's host and port."""
+    """The document at `/api`: the versions of the core group. ``address`` is the server's host and port."""
     served = [{"clientCIDR": _ANY_ADDRESS, "serverAddress": address}]
     return {"kind": "APIVersions", "versions": ["v1"], "serverAddressByClientCIDRs": served}
 
 
 def build_api_group_list(resources: Iterable[Resource]) -> Object:
-    """`/apis`: all groups except the core group, in the order of preference."""
+    """The document at `/apis`: all groups except the core group, in the order of preference."""
     groups = [
         _build_group_entry(group, versions) for group, versions in _collect_group_versions(resources).items() if group
     ]
@@ -62,13 +62,13 @@ def build_api_group_list(resources: Iterable[Resource]) -> Object:
 
 
 def build_api_group(group: str, resources: Iterable[Resource]) -> Object | None:
-    """`/apis/<group>`; None if the group has no resources."""
+    """The document at `/apis/<group>`; None if the group has no resources."""
     versions = _collect_group_versions(resources).get(group)
     return None if versions is None else {"kind": "APIGroup", "apiVersion": "v1", **_build_group_entry(group, versions)}
 
 
 def build_api_resource_list(group: str, version: str, resources: Iterable[Resource]) -> Object | None:
-    """`/api/v1` and `/apis/<group>/<version>`; None if there are no resources."""
+    """The document at `/api/v1` or `/apis/<group>/<version>`; None if there are no resources."""
     matching = sorted(
         (resource for resource in resources if (resource.group, resource.version) == (group, version)), key=_get_plural
     )

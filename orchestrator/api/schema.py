@@ -1,5 +1,4 @@
-"""The schema of the Kubernetes API: resources, and types with all information for validating, merging and encoding
-objects.
+"""The schema of the Kubernetes API: resources, and the types by which objects are validated, merged and encoded.
 
 `load_schema()` reads `generated/schema.msgpack.gz` once. Each type is decoded at its first use.
 `build_type_from_openapi` makes the types of custom resources in the same form, so that they are checked and merged by
@@ -43,7 +42,7 @@ Kind = Literal[
 ``json`` and ``any`` any value. ``schema_or_*`` are alternatives inside the schema of a CustomResourceDefinition."""
 
 ConformanceTest = Callable[[Any], bool]
-"""Whether a value matches a type. Compiled by `conformance`."""
+"""Whether a value matches a type. Compiled by `codec.type_check`."""
 
 POINTER: Final = 1
 OMIT_EMPTY: Final = 2
@@ -121,7 +120,7 @@ class Type:
         self.structural = False
         """The type belongs to a custom resource: schema validation, not decoding, reports values of the wrong type."""
         self.conforms: ConformanceTest | None = None
-        """The compiled test of `conformance`, made at its first use."""
+        """The compiled test of `codec.type_check`, made at its first use."""
         self.wrapped = False
         """A list that is a message of its own in protobuf."""
 

@@ -1,6 +1,6 @@
 """The rules of a kind: a record of functions for defaults, validation, preparation and table rows.
 
-Request handlers use it in this order: decode, ``default``, field tracking (``apimachinery.apply.update_managed`` with
+Request handlers use it in this order: decode, ``default``, field tracking (``update_managed_fields`` with
 ``reset_fields``), admission, setting of name, uid and creationTimestamp, ``prepare_*`` (create, update or status), and
 ``validate``, ``validate_update`` or ``validate_status``. The new object is changed in place. The old object is shared
 and must not be changed; the new one may contain parts of it.
@@ -183,8 +183,7 @@ class Rules:
         self.create(obj)
 
     def prepare_update(self, new: Object, old: Object) -> None:
-        """Restores the fields that an update cannot change (status, creation, deletion, uid) and increments the
-        generation."""
+        """Restores what an update cannot change (status, creation, deletion, uid) and increments the generation."""
         self._keep_metadata(new["metadata"], old["metadata"])
         if self.has_status:
             _restore_field(new, old, "status")

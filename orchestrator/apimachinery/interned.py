@@ -9,8 +9,7 @@ from collections.abc import Sequence
 from functools import lru_cache
 
 MIN_BYTES = 64
-"""The minimum size of an encoded part that is interned. For shorter parts the lookup costs more than the memory
-saved."""
+"""The minimum size of an encoded part that is interned. For shorter parts the lookup costs more than it saves."""
 MAX_LABELS = 16_384
 """The maximum number of cached label sets: enough for all pod templates in use."""
 MAX_PARTS = 16_384

@@ -50,8 +50,7 @@ def frame_chunks(chunks: Iterable[bytes]) -> Iterator[bytes]:
 
 
 def write_snapshot_file(path: str | os.PathLike[str], segments: Iterable[bytes]) -> int:
-    """Writes the output of ``frame_chunks`` durably and returns its size. The file gets its name only when it is
-    complete."""
+    """Writes the output of ``frame_chunks`` durably and returns its size. The file is named only once complete."""
     target = Path(path)
     draft = target.with_name(target.name + ".part")
     size = 0
@@ -76,8 +75,10 @@ def verify_snapshot_file(path: str | os.PathLike[str]) -> int:
 
 
 def read_snapshot_file(path: str | os.PathLike[str]) -> Iterator[bytes]:
-    """The chunks. Raises ``SnapshotDamaged``, perhaps only after the last chunk: call ``verify_snapshot_file``
-    first."""
+    """Yields the chunks of a snapshot file.
+
+    Raises ``SnapshotDamaged``, perhaps only after the last chunk: call ``verify_snapshot_file`` first.
+    """
     name = os.fspath(path)
     with open(path, "rb") as file:
         digest = hashlib.sha256()

@@ -31,7 +31,7 @@ def run(pytester: pytest.Pytester, test: str, *options: str) -> pytest.RunResult
 def test_a_task_that_remains_fails_the_test(pytester: pytest.Pytester) -> None:
     result = run(pytester, "async def test_it():\n    asyncio.create_task(asyncio.sleep(60), name='leaked')\n")
     result.assert_outcomes(passed=1, errors=1)
-    result.stdout.fnmatch_lines(["*remains after the test:*", "*name='leaked'*"])
+    result.stdout.fnmatch_lines(["*left behind by the test:*", "*name='leaked'*"])
 
 
 def test_actors_that_remain_fail_the_test_by_name(pytester: pytest.Pytester) -> None:

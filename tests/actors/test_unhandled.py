@@ -98,7 +98,7 @@ async def test_a_reply_of_another_type_is_a_refusal_that_names_actor_and_message
             pass
 
     async with System() as system:
-        with pytest.raises(Refused, match="unhandled: silent-1 gave no answer to Balance"):
+        with pytest.raises(Refused, match="unhandled: silent-1 gave no reply to Balance"):
             await (await system.spawn(Silent)).ask(Balance())
         with pytest.raises(Refused, match=r"undecodable: loose-1 answered Balance with something else: .*`str`"):
             await (await system.spawn(Loose)).ask(Balance())

@@ -103,8 +103,7 @@ class AdmissionCompiler:
         """The program of each compiled expression, or its error message."""
 
     def declare_variable(self, name: str, text: str) -> None:
-        """Add a variable. If its expression does not compile, the expressions that use the variable fail when they are
-        evaluated."""
+        """Add a variable. If its expression does not compile, the expressions that use it fail at evaluation."""
         try:
             program = self.compile(text, ())
         except CelError as error:

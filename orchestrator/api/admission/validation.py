@@ -1,8 +1,8 @@
-"""The CEL expressions of admission webhooks and admission policies. Pure.
+"""The entry point to the CEL expressions of admission webhooks and policies: their compiler and evaluator. Pure.
 
-All see ``object``, ``oldObject``, ``request`` (an ``AdmissionRequest`` without the objects), ``namespaceObject`` and
-``authorizer``. Policies also have ``variables`` and, with a ``paramKind``, ``params``. The language itself, in
-``admission_compiler``, is imported with the first expression.
+All expressions see ``object``, ``oldObject``, ``request`` (an ``AdmissionRequest`` without the objects),
+``namespaceObject`` and ``authorizer``. Policies also have ``variables`` and, with a ``paramKind``, ``params``. The
+language itself, in ``compiler``, is imported with the first expression.
 
 Source: ``apiserver/pkg/admission/plugin/cel`` in kubernetes/kubernetes.
 """

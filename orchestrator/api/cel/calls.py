@@ -1,5 +1,7 @@
-"""Calls of functions, whose overload is chosen by the types of the arguments: before the evaluation if they are known,
-or else during it."""
+"""Calls of functions.
+
+The overload is chosen by the types of the arguments: before the evaluation if they are known, or else during it.
+"""
 
 from __future__ import annotations
 

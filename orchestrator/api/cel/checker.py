@@ -254,8 +254,7 @@ class TypeChecker:
         return Type("param", f"_var{self._parameter_count - 1}")
 
     def _join_item_types(self, earlier_type: Type | None, next_type: Type) -> Type:
-        """The common item type of a list or map, given ``earlier_type`` for the earlier items and ``next_type`` for the
-        next."""
+        """The common item type of a list or map, from the type of the earlier items and that of the next item."""
         if earlier_type is None:
             return next_type
         if earlier_type is next_type or self._try_unify((earlier_type,), (next_type,)):

@@ -11,8 +11,10 @@ Evaluator = Callable[[EvaluationFrame], Any]
 
 
 class CompiledNode(NamedTuple):
-    """A part of an expression. ``cost`` is charged by whoever calls ``run``; ``run`` charges only what depends on the
-    values."""
+    """A compiled part of an expression.
+
+    The caller of ``run`` charges ``cost``; ``run`` charges only what depends on the values.
+    """
 
     run: Evaluator
     cost: int = 0

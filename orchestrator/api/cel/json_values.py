@@ -1,4 +1,4 @@
-"""Values of expressions as JSON."""
+"""Converts the values of expressions to JSON."""
 
 from __future__ import annotations
 

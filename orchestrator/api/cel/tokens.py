@@ -44,8 +44,10 @@ class Token(NamedTuple):
 
 
 def tokenize(text: str) -> tuple[list[Token], list[tuple[int, str]]]:
-    """The tokens, the last of which has the kind "", and the fragments of text that are not valid tokens, with their
-    positions."""
+    """Splits the text into tokens, the last of which has the kind "".
+
+    Also returns the fragments of text that are not valid tokens, with their positions.
+    """
     tokens: list[Token] = []
     invalid_spans: list[tuple[int, str]] = []
     position = 0

@@ -1,5 +1,7 @@
-"""The syntax tree of an expression. ``at`` is the position of a node's token in the source text; ``type`` is set by the
-checker."""
+"""The syntax tree of an expression.
+
+``at`` is the position of a node's token in the source text; ``type`` is set by the checker.
+"""
 
 from __future__ import annotations
 

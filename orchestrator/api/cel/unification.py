@@ -1,4 +1,4 @@
-"""Which types fit each other, with parameters that stand for any type.
+"""Unification of types: which types fit each other, with parameters that stand for any type.
 
 Source: ``checker/types.go`` in google/cel-go.
 """

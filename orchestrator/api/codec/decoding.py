@@ -17,12 +17,10 @@ from orchestrator.apimachinery.quantity import Quantity, QuantityError, canonica
 from orchestrator.apimachinery.quoting import quote
 
 UNKNOWN_LIMIT: Final = 100
-"""The maximum number of strict decoding errors, as in Kubernetes, so that a hostile body cannot cause a huge
-response."""
+"""The maximum number of strict decoding errors, as in Kubernetes. It bounds the response to a hostile body."""
 
 DEPTH_LIMIT: Final = 100
-"""The maximum nesting depth of objects. Only schemas can nest without limit, and Python's stack cannot hold every
-depth."""
+"""The maximum nesting depth of objects, which protects Python's stack. Only schemas can nest without limit."""
 
 EMPTIES: Final = frozenset({"string", "boolean", "int32", "int64", "number", "bytes", "list", "map"})
 """Kinds whose empty value Go's ``omitempty`` leaves out."""

@@ -55,8 +55,7 @@ def _sort_fields_by_number(type: Type) -> tuple[Field, ...]:
 
 
 def _encode_embedded_struct(value: Object, field: Field) -> bytes:
-    """Writes an embedded struct, which JSON flattens. Behind a pointer it is written only if one of its fields is
-    set."""
+    """Writes an embedded struct, which JSON flattens. Behind a pointer it is written only if a field is set."""
     if field.pointer and value.keys().isdisjoint(field.type.fields):
         return b""
     return encode_delimited_field(field.number, encode_message(value, field.type))

@@ -98,8 +98,7 @@ def _compile_object_test(type: Type) -> ConformanceTest:
 
 
 def _is_optional_string(field_info: Field) -> bool:
-    """Whether the field is an optional string, as most are. The test of the object checks these without a call for
-    each."""
+    """Whether the field is an optional string, as most are. The test of the object checks such fields inline."""
     return field_info.type.kind == "string" and drops_empty(field_info)
 
 

@@ -19,8 +19,7 @@ from orchestrator.api.codec.jsontext import BodyParseError, ParsedBody
 from orchestrator.apimachinery.quoting import quote
 
 DEPTH_LIMIT: Final = 200
-"""The maximum nesting depth of collections. Manifests never come close to this, and Python's stack must not
-overflow."""
+"""The maximum nesting depth of collections, which protects Python's stack. Manifests never come close to it."""
 
 ALIAS_LIMIT: Final = 100_000
 """The most values that aliases may repeat in one document. Otherwise a few lines can expand to billions of values."""
@@ -217,8 +216,7 @@ def _convert_yaml_error(error: yaml.YAMLError) -> BodyParseError:
 
 
 def _find_error_line(error: yaml.YAMLError) -> int:
-    """The line number that Go's parser reports: from 0, or from 1 for errors of the scanner. 0 means no line is
-    reported."""
+    """The line number that Go's parser reports: from 0, or from 1 for scanner errors. 0 means no line."""
     problem_mark, context_mark = getattr(error, "problem_mark", None), getattr(error, "context_mark", None)
     if problem_mark is not None and problem_mark.line:
         return int(problem_mark.line) + isinstance(error, yaml.scanner.ScannerError)

@@ -46,8 +46,7 @@ class CustomSchemas(Mapping[Key, Object]):
 
 
 class ResourceCatalog:
-    """The catalog of built-in and custom resources, with the methods of ``Schema``. A custom kind never hides a
-    built-in one.
+    """The built-in and custom resources, with the methods of ``Schema``. A custom kind never hides a built-in one.
 
     ``generation`` is incremented with every change, so that copies in other processes can tell whether they are
     current, and get only what changed (``changes_since``).

@@ -54,7 +54,7 @@ def _pack_version(version: Object) -> Object:
 
 
 def schema_of(version: Object) -> Object:
-    """The OpenAPI schema of a definition's version, decoded if it is held as bytes."""
+    """The OpenAPI schema of a definition's version, decoded if it is stored as bytes."""
     stored_schema: Any = (version.get("schema") or {}).get("openAPIV3Schema")
     schema: Object = _decode(stored_schema) if isinstance(stored_schema, bytes) else stored_schema or ANY_OBJECT_SCHEMA
     return schema
@@ -91,8 +91,7 @@ class CompiledSchema:
 
     @cached_property
     def normalize(self) -> Normalize:
-        """A function that removes the fields of a stored object that the schema does not have, and sets the
-        defaults."""
+        """A function that prunes a stored object to the fields of the schema, and sets the defaults."""
         return build_normalizer(self.decode_schema())
 
     @cached_property

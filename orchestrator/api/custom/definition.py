@@ -163,8 +163,7 @@ def _build_resource(
 
 
 def accepted_names(definition: Object) -> Object:
-    """The names under which the kind is served. Some of the requested ones are missing if another kind had them
-    first."""
+    """The names under which the kind is served. A requested name is missing if another kind had it first."""
     accepted: Object = (definition.get("status") or {}).get("acceptedNames") or {}
     return accepted if accepted.get("kind") and accepted.get("plural") else definition["spec"]["names"]
 

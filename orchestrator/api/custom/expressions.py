@@ -25,8 +25,7 @@ MAX_ERRORS = 1000
 BUDGET = 10_000_000
 """The total CEL cost that all validation rules may have for one object."""
 SLICE = 50_000
-"""The CEL cost that one slice of ``SlicedEvaluation`` may spend (a few milliseconds) before other requests are
-served."""
+"""The CEL cost that a slice of ``SlicedEvaluation`` may spend (a few milliseconds) before other requests run."""
 MAX_MESSAGE_BYTES = 5 * 1024
 _REASONS = {
     "FieldValueForbidden": ErrorType.FORBIDDEN,

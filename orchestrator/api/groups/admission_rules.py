@@ -1,5 +1,4 @@
-"""Defaults and validation that admission webhooks and admission policies share: rules, selectors and match
-conditions."""
+"""Defaults and validation that admission webhooks and policies share: rules, selectors and match conditions."""
 
 from __future__ import annotations
 

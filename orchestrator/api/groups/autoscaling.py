@@ -60,8 +60,7 @@ def set_autoscaler_defaults(obj: Object) -> None:
 
 
 def _fill_metric_selectors(metric: Object) -> None:
-    """Add an empty key and operator to selector requirements that lack them, as Go writes them. No validation refuses
-    these."""
+    """Add an empty key and operator to selector requirements that lack them, as Go does. Validation accepts these."""
     for source in ("external", "object", "pods"):
         selector = ((metric.get(source) or {}).get("metric") or {}).get("selector") or {}
         for requirement in selector.get("matchExpressions") or ():

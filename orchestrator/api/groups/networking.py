@@ -1,5 +1,4 @@
-"""Defaults and table columns of ``networking.k8s.io``: Ingress, IngressClass, NetworkPolicy, ServiceCIDR,
-IPAddress."""
+"""Defaults and table columns of Ingress, IngressClass, NetworkPolicy, ServiceCIDR and IPAddress."""
 
 from __future__ import annotations
 

@@ -34,8 +34,7 @@ def _add_resource_fields(result: Type) -> Type:
 
 
 def _convert_schema(definition: Object, *, preserve_unknown: bool = False) -> Type:
-    """Converts a schema to a type. ``preserve_unknown``: the enclosing list preserves the unknown fields of its
-    elements."""
+    """Converts a schema to a type. ``preserve_unknown``: the enclosing list keeps unknown fields of its elements."""
     result = Type(_infer_kind(definition))
     result.structural = True
     result.nullable = bool(definition.get("nullable"))

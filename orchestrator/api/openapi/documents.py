@@ -45,7 +45,7 @@ _META: Final = (STATUS, DELETE_OPTIONS, RESOURCE_LIST, OBJECT_META, LIST_META)
 def build_openapi_v3_index(
     resources: Iterable[Resource], custom: Mapping[GroupVersionKind, Object | str | None] = NO_CUSTOM
 ) -> Object:
-    """`/openapi/v3`: the index of documents. The hash in each URL changes with the document.
+    """The index of documents at `/openapi/v3`. The hash in each URL changes with the document.
 
     ``custom`` has the schemas of custom kinds, or hashes of them.
     """
@@ -74,7 +74,7 @@ def compute_fingerprint(
 
 
 def build_openapi_v3(path: str, resources: Iterable[Resource], custom: CustomSchemas = NO_CUSTOM) -> Object | None:
-    """`/openapi/v3/<path>` for a path like ``apis/apps/v1`` or ``api/v1``; None if there are no resources."""
+    """The document at `/openapi/v3/<path>`, for a path like ``apis/apps/v1``; None if there are no resources."""
     served = [resource for resource in resources if resource.root == f"/{path}"]
     if not served:
         return None
@@ -94,7 +94,7 @@ def build_openapi_v3(path: str, resources: Iterable[Resource], custom: CustomSch
 
 
 def build_openapi_v2(resources: Iterable[Resource], custom: CustomSchemas = NO_CUSTOM) -> Object:
-    """`/openapi/v2`: all resources in one document."""
+    """The document at `/openapi/v2`, with all resources."""
     served = list(resources)
     path_items: Object = {}
     for root, resource in {resource.root: resource for resource in served}.items():

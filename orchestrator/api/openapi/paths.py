@@ -1,5 +1,4 @@
-"""The URL paths of a resource with their operations in OpenAPI version 3. `convert_path_to_v2` converts them to version
-2."""
+"""The URL paths of a resource with their operations in OpenAPI 3. `convert_path_to_v2` converts them to version 2."""
 
 from __future__ import annotations
 
@@ -75,7 +74,7 @@ _METHOD_TITLES: Final = {"post": "Post", "delete": "Delete", "get": "Get", "patc
 
 
 def build_group_version_path(root: str, group: str, version: str) -> Object:
-    """`GET /apis/<group>/<version>/`, which lists the resources."""
+    """The path item of `GET /apis/<group>/<version>/`, which lists the resources."""
     operation = {
         "tags": [_format_tag(group, version)],
         "operationId": f"get{_format_camel_group_version(group, version)}APIResources",

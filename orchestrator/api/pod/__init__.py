@@ -1,0 +1,13 @@
+"""Defaults, validation and warnings of pod specs, for pods and every kind that has a pod template. Pure.
+
+Called by ``api.groups``. In reading order:
+
+- Preparation: ``defaults``, ``disabled_fields`` (feature gates), ``label_keys`` (``matchLabelKeys``), ``qos``.
+- The pod: ``validation`` (the entry point), ``annotations``, ``resources``, ``placement_validation``,
+  ``security_validation``, ``sysctl_validation``, ``part_validation`` (DNS and resource claims).
+- Containers: ``container_validation``, ``environment_validation``, ``field_references``, ``resource_validation``,
+  ``restart_validation``.
+- Volumes: ``volume_validation``, ``projected_validation``, ``claim_templates``, ``local_paths``.
+- Later writes: ``update_validation``, ``status_validation``.
+- Warnings: ``deprecations``, ``volume_warnings``.
+"""

@@ -23,8 +23,7 @@ APP_ARMOR = "container.apparmor.security.beta.kubernetes.io/"
 
 
 def collect_node_affinity_warnings(affinity: Object, path: Path) -> Iterator[str]:
-    """Warns about deprecated node labels, and about invalid label values in preferred terms, which validation
-    accepts."""
+    """Warns about deprecated node labels, and invalid label values in preferred terms, which validation accepts."""
     for position, term in enumerate((affinity.get(_REQUIRED) or {}).get("nodeSelectorTerms") or ()):
         terms = path.child(_REQUIRED, "nodeSelectorTerms").index(position).child("matchExpressions")
         for number, expression in enumerate(term.get("matchExpressions") or ()):

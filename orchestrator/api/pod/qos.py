@@ -9,8 +9,7 @@ _QOS_RESOURCES = ("cpu", "memory")
 
 
 def qos_class(spec: Object) -> str:
-    """Returns the QoS class (``Guaranteed``, ``Burstable`` or ``BestEffort``), from the requests and limits of cpu and
-    memory."""
+    """The QoS class (``Guaranteed``, ``Burstable`` or ``BestEffort``), from cpu and memory requests and limits."""
     pod_resources = spec.get("resources")
     if pod_resources and (pod_resources.get("requests") or pod_resources.get("limits")):
         return _classify_resources([pod_resources])

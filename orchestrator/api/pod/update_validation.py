@@ -1,5 +1,4 @@
-"""Validation of pod updates. Only images, the deadline, additional tolerations and fewer gates are allowed in the
-spec."""
+"""Validation of pod updates. The spec allows only new images, a new deadline, more tolerations and fewer gates."""
 
 from __future__ import annotations
 

@@ -369,8 +369,7 @@ def _compile_field_access(base: Evaluator, name: str) -> Evaluator:
 
 
 def _compile_short_circuit(arguments: list[Evaluator], *, stop_on: bool) -> Evaluator:
-    """Implements ``or`` (the first true argument) and ``and`` (the first false one). Both fall back to the last
-    argument."""
+    """Implements ``or`` (the first true argument) and ``and`` (the first false one), else the last argument."""
 
     def run(scope: Scope) -> Any:
         result = None

@@ -4,8 +4,8 @@ The store does not depend on this package or wait for it: the recorder fetches c
 nothing while a write is under way. The API server reads from it what the store has compacted. Like the store it knows
 no Kubernetes kinds. It imports ``actors`` and the store's protocol. The modules in reading order:
 
-- ``retention``: how much is kept
-- ``protocol``, ``recorder``: the messages, and the actor that answers them
+- ``retention``: the limits of age and size
+- ``protocol``, ``recorder``: the messages, and the actor that handles them
 - ``files``: the folder of segments: which one has a revision, and which are removed
 - ``segment``, ``blocks``: one file, and its compressed and encrypted parts
 """

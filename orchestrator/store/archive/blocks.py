@@ -36,8 +36,7 @@ class BlockCodec:
         self._random_bytes = random_bytes
 
     def pack(self, changes: Sequence[CommittedChange], position: bytes) -> bytes:
-        """Encodes a block. Encryption also authenticates its position ``position``, so that blocks cannot be
-        swapped."""
+        """Encodes a block. Encryption also authenticates ``position``, so that blocks cannot be swapped."""
         data = _encode(sorted(changes, key=_change_sort_key))
         packed: bytes = lz4.block.compress(data)
         if any(prefix in data for prefix in self._prefixes):

@@ -1,4 +1,4 @@
-"""How much recorded history is kept."""
+"""The retention limits of the recorded history."""
 
 from __future__ import annotations
 

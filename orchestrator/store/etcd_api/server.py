@@ -1,7 +1,7 @@
-"""The gateway's actor: it listens, finds the handler of a path and answers. The store sends it the frames of watches.
+"""The gateway's actor: an HTTP server that routes requests to handlers and receives the store's watch frames.
 
-Guarantees: requests of one connection are answered in order; a faulty request gets an error and does not affect others.
-Limit: ``MAX_CONNECTIONS``, each with one request in progress and a few that wait (see ``http``).
+Guarantees: requests of one connection are answered in order; an invalid request gets an error and affects no other.
+Limit: ``MAX_CONNECTIONS``, each with one request in progress and a few that wait (``http.http1_server``).
 """
 
 from __future__ import annotations

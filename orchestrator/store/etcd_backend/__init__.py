@@ -9,5 +9,5 @@ order:
 - ``mirror``: the state machine that follows etcd
 - ``txn_building``, ``batches``, ``transactions``: from changes to etcd's transactions
 - ``encoding``: the encoding of keys and values in etcd
-- ``client``, ``connections``: the client of etcd's JSON gateway
+- ``client``: the client of etcd's JSON gateway, on top of ``orchestrator.http.http1_client``
 """

@@ -122,8 +122,10 @@ def rotate_keys(path: Path) -> str:
 
 
 class EncryptedLog:
-    """A ``StoreLog`` on top of another. Without keys it encrypts nothing, and raises ``KeyMissing`` for encrypted
-    data."""
+    """A ``StoreLog`` that encrypts for another log.
+
+    Without keys it encrypts nothing, and raises ``KeyMissing`` for encrypted data.
+    """
 
     def __init__(
         self,

@@ -9,7 +9,7 @@ from orchestrator.store.raft.entry import HardState, LogEntry, LogPosition
 
 
 class MemoryLog:
-    """The simplest ``Log``."""
+    """The simplest ``StoreLog``."""
 
     def __init__(self) -> None:
         self._state = HardState()

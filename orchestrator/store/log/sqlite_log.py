@@ -29,14 +29,14 @@ from orchestrator.store.log.watermark import Watermark
 from orchestrator.store.raft.entry import HardState, LogEntry, LogPosition
 
 CHECKPOINT_IDLE_BYTES = 4 << 20
-"""Once the WAL has grown by this many bytes, the next idle moment is used for a checkpoint.
+"""Once the WAL has grown by this many bytes, the next idle period is used for a checkpoint.
 
 A checkpoint takes some 4 ms, or 10 ms for three times as many bytes, and delays all requests that arrive meanwhile.
 """
 CHECKPOINT_BYTES = 8 << 20
-"""The growth of the WAL after which a checkpoint is made between two appends, even if there is no idle moment."""
+"""The growth of the WAL after which a checkpoint is made between two appends, even if there is no idle period."""
 RESERVED_BYTES = 16 << 20
-"""The initial size of the WAL, if reserved. It needs no more as long as checkpoints can use idle moments."""
+"""The initial size of the WAL, if reserved. It needs no more as long as checkpoints can use idle periods."""
 FRAME_BYTES = 4096 + 24
 """A page in the WAL, with its header."""
 STEP_BYTES = 1 << 20
@@ -54,7 +54,7 @@ T = TypeVar("T")
 
 
 class SqliteLog:
-    """A ``Log`` in the file ``path``. Its directory is created if it does not exist.
+    """A ``StoreLog`` in the file ``path``. Its directory is created if it does not exist.
 
     ``read_only``: nothing is appended, and the file stays unchanged, even in an older format. ``reserved_bytes``: the
     initial size of the WAL (syncing a file that grows takes nearly twice as long).
@@ -203,7 +203,7 @@ class SqliteLog:
 
     @property
     def needs_checkpoint(self) -> bool:
-        """Whether ``checkpoint`` should no longer wait for an idle moment."""
+        """Whether ``checkpoint`` should no longer wait for an idle period."""
         return self._bytes_since_checkpoint >= CHECKPOINT_BYTES
 
     async def close(self) -> None:

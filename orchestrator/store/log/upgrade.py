@@ -28,8 +28,7 @@ Query = Callable[..., Awaitable[list[Any]]]
 
 
 async def upgrade_format(file_format: int, query: Query) -> None:
-    """Rewrites a file of format ``file_format`` in the caller's transaction. Raises ``BatchDamaged`` if a checksum is
-    wrong."""
+    """Rewrites a file of ``file_format`` in the caller's transaction. Raises ``BatchDamaged`` for a wrong checksum."""
     if file_format == 1:
         await _add_snapshot_checksums(query)
     if file_format in (1, 2):

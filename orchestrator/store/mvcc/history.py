@@ -105,8 +105,10 @@ class History:
         )
 
     def iter_after(self, revision: int) -> Iterator[ChangeRecord]:
-        """Like ``records_after``, but lazy. The history must not change meanwhile. A compressed record takes some 50
-        µs."""
+        """Like ``records_after``, but lazy. The history must not change meanwhile.
+
+        A compressed record takes some 50 µs.
+        """
         uncompressed = self._uncompressed
         if self._blocks and not (uncompressed and uncompressed[0].revision <= revision):
             for block in islice(self._blocks, self._find_block_index(revision), None):
@@ -116,8 +118,7 @@ class History:
         yield from islice(uncompressed, bisect_right(uncompressed, revision, key=_get_revision), None)
 
     def iter_frozen_after(self, revision: int) -> Iterator[ChangeRecord]:
-        """Like ``records_after``, but lazy, and unaffected by later changes. Blocks are decompressed during the
-        iteration."""
+        """Like ``records_after``, but lazy, and unaffected by later changes. Blocks are decompressed on demand."""
         blocks, uncompressed = self._blocks[self._find_block_index(revision) :], list(self._uncompressed)
         return _iter_records_after(blocks, uncompressed, dict(self._live) if blocks else {}, revision)
 

@@ -17,7 +17,7 @@ _encode = msgspec.msgpack.Encoder().encode
 
 
 def read_changes_since(machine: StateMachine, query: GetChangesSince) -> ChangesSinceReply:
-    """The next changes after the query's revision. A transaction is never split. Raises ``Unreadable``."""
+    """The next changes after the query's revision. A transaction is never split. Raises ``RevisionUnavailable``."""
     check_revision(machine, query.revision)
     if machine.revision - query.revision < query.least:
         return ChangesSinceReply(machine.revision, query.revision, _encode([]))

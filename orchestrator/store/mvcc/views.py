@@ -17,8 +17,7 @@ class RecordEvents:
         self._events: dict[tuple[str, bool], Event] = {}
 
     def event_for_filter(self, required_fields: dict[str, str], with_previous: bool) -> Event | None:
-        """The event for a watcher that filters by the fields ``required_fields``; None if the record does not concern
-        it."""
+        """The event for a watcher that filters by ``required_fields``; None if the record does not concern it."""
         record = self.record
         if not required_fields:
             return self._get_cached_event("deleted" if record.deleted else "plain", with_previous)

@@ -84,8 +84,7 @@ class Watcher:
 
 
 class WatchRegistry:
-    """All watches of a store. ``schedule_retry`` must arrange a call of ``retry_stalled`` after the given number of
-    seconds."""
+    """All watches of a store. ``schedule_retry`` must arrange a call of ``retry_stalled`` after the given seconds."""
 
     def __init__(self, send: SendFrame, schedule_retry: Callable[[float], None]) -> None:
         self._send = send

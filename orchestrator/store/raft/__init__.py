@@ -1,7 +1,7 @@
 """Raft consensus as a pure state machine: it takes inputs and returns what to persist, send and apply.
 
-It has no clock, disk, network or randomness and imports nothing else of Podium. ``orchestrator.store`` calls it and
-owns the disk and the network. The modules in reading order:
+It has no clock, disk, network or randomness and imports nothing else of Podium. ``store.replication`` calls it and
+performs the input and output. The modules in reading order:
 
 - ``entry``: log entries and the other durable state
 - ``config``: the membership of a group and its encoding in the log

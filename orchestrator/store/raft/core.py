@@ -137,8 +137,9 @@ class Raft:
         return first
 
     def reconfigure(self, config: Membership) -> int:
-        """Changes the membership; returns the index of its entry. Raises ``NotLeader``, or ``UnsafeMembershipChange``
-        if refused.
+        """Changes the membership and returns the index of its entry.
+
+        Raises ``NotLeader``, or ``UnsafeMembershipChange`` if the change is refused.
 
         The previous change must be committed, and so must an entry of this leader's term. Otherwise two leaders could
         make different changes whose majorities share no member (erratum to thesis §4.1, raft-dev, July 2015).

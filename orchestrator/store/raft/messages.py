@@ -59,8 +59,7 @@ class AppendReply(msgspec.Struct, frozen=True, array_like=True, tag=4):
 
 
 class Heartbeat(msgspec.Struct, frozen=True, array_like=True, tag=5):
-    """A leader's heartbeat. ``read`` is the number of the round; the reply confirms that the peer still followed this
-    leader.
+    """A leader's heartbeat. ``read`` numbers the round; the reply confirms that the peer still followed this leader.
 
     ``commit`` is the commit index, limited to entries that the peer has. ``committed`` is the leader's own commit
     index; -1 if the leader does not report it.

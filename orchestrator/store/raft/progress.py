@@ -60,7 +60,7 @@ class PeerProgress:
         self.snapshot_timeouts = 0
         """In SNAPSHOT: election timeouts since the snapshot was offered."""
         self._in_flight: list[int] = []
-        # How many appends may be in flight: halved by a refusal, one more with each acknowledgement.
+        # How many appends may be in flight: halved by a rejection, one more with each acknowledgement.
         self._window = MAX_IN_FLIGHT
         # The value of ``match`` when a refused append last ended the STREAM state.
         self._match_at_last_rejection = NEVER
@@ -94,11 +94,11 @@ class PeerProgress:
         return advanced
 
     def on_append_rejected(self, index: int, hint: int) -> bool:
-        """The logs differ at ``index`` and may agree at ``hint``. Returns False if the refusal may be outdated.
+        """The logs differ at ``index`` and may agree at ``hint``. Returns False if the rejection may be outdated.
 
-        If one append is late, the member refuses all that overtook it. Restarting the stream for each refusal would
-        cause as many refusals again. So only the first one counts until ``match`` grows or a heartbeat is answered, and
-        the next stream has a smaller window.
+        If one append is late, the member rejects all that overtook it. Restarting the stream for each rejection would
+        cause as many rejections again. So only the first one counts until ``match`` grows or a heartbeat is answered,
+        and the next stream has a smaller window.
         """
         if self.state is ReplicationState.STREAM:
             if index <= self.match or self._match_at_last_rejection == self.match:

@@ -22,7 +22,7 @@ class RaftLog:
         self.commit = max(commit, mark.index)
         self.applied = mark.index
         assert self.commit <= self.last, f"committed {self.commit}, but the log ends at {self.last}"
-        # The configurations with their log indices: the one at ``mark``, then those of later entries.
+        # The configurations with their log indices: the one at ``base``, then those of later entries.
         self._configs = [(mark.index, config)]
         self._index_configs(entries)
 

@@ -14,7 +14,7 @@ from orchestrator.store.raft.messages import AppendEntries
 from orchestrator.store.replication.wire import ForwardReply, MemberMessage, ReadIndexReply
 
 DELAY_SECONDS = 0.002
-"""About how long a notification is held, and how much longer watchers at other members wait.
+"""About how long a notification is delayed, and how much longer watchers at other members wait.
 
 A client that sends one put after another does not wait that long: the append of its next put carries the notification.
 """
@@ -76,7 +76,7 @@ class CommitNotificationBuffer:
         self._timer_armed = False
         now = self._clock.monotonic()
         for to, (_, since) in list(self._delayed.items()):
-            if since + DELAY_SECONDS / 2 <= now:  # younger notices are held until the next timer
+            if since + DELAY_SECONDS / 2 <= now:  # newer notifications are delayed until the next timer
                 self._flush_member(to)
         if self._delayed:
             self._timer_armed = True

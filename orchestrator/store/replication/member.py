@@ -1,4 +1,4 @@
-"""One member of a group: it answers the proposals and reads that it is asked for, and revokes expired leases as leader.
+"""One member of a group: it serves proposals and reads, and as leader revokes expired leases.
 
 Any member can be asked. It forwards a proposal to the leader and answers when its own copy has applied it. A read waits
 until the leader has confirmed the log index that the read must reflect, and is then served here.
@@ -64,8 +64,10 @@ MAX_TICKS = 1_000
 """The most ticks processed at once after a pause. After that many, any leadership and any read lease has ended."""
 NOT_APPENDED = 0
 TOO_LATE = -1
-"""Values of ``ForwardReply.index`` for a command that the leader did not append. NOT_TAKEN: retry. TOO_LATE: give
-up."""
+"""Values of ``ForwardReply.index`` for a command that the leader did not append.
+
+After ``NOT_APPENDED`` the sender retries; after ``TOO_LATE`` it gives up.
+"""
 REQUEST_COUNTER_BITS = 28
 """The number of low bits of a request token that count requests. The higher bits identify this run of the member."""
 
@@ -83,8 +85,9 @@ ProposalCallback = Callable[[ApplyResult | ProposalFailure], None]
 
 
 class _PendingProposal:
-    """A pending proposal. ``term`` is that of its log entry, ``age_at_forward`` its age when it was last sent to the
-    leader.
+    """A pending proposal.
+
+    ``term`` is that of its log entry, ``age_at_forward`` its age when it was last sent to the leader.
 
     ``only_term`` is the only term in which it may be appended; in another term it is dropped (0: any term).
     """

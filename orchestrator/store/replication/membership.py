@@ -27,8 +27,7 @@ def list_members(raft: Raft) -> list[MemberReply]:
 
 
 def apply_membership_change(raft: Raft, change: MembershipChange) -> Membership:
-    """The membership after ``change``. Raises ``UnsafeMembershipChange`` if the change is invalid, or not possible
-    yet."""
+    """The membership after ``change``. Raises ``UnsafeMembershipChange`` if it is invalid or not possible yet."""
     config, member = raft.config, change.member
     match change:
         case MemberAdd(address=address):

@@ -106,8 +106,7 @@ class Replica:
 
     @property
     def is_restoring(self) -> bool:
-        """Whether the next ``process_ready`` installs a received snapshot. No other snapshot may be written
-        meanwhile."""
+        """Whether the next ``process_ready`` installs a received snapshot. No other may be written meanwhile."""
         return self._received is not None
 
     async def open(self) -> None:
@@ -257,8 +256,7 @@ class Replica:
         self.machine = loader.finish()
 
     async def _install_snapshot(self, ready: Ready, position: LogPosition) -> None:
-        """Saves the snapshot, then removes the entries. After a power cut in between, ``_has_stale_entries`` detects
-        them."""
+        """Saves the snapshot, then removes the entries. ``_has_stale_entries`` detects a power cut in between."""
         received, self._received = self._received, None
         assert received is not None, f"the snapshot at {position.index} was received"
         assert received.position == position, (

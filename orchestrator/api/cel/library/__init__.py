@@ -1,6 +1,10 @@
 """The functions of expressions, one module for each of Kubernetes' libraries.
 
-``FUNCTIONS`` has the overloads of each function by its name.
+``FUNCTIONS`` has the overloads of each function by its name; ``overloads`` says how a module declares them.
+
+- Basic types: ``arithmetic``, ``conversions``, ``lists``, ``optionals``, ``times``.
+- Text: ``strings``, ``formatting``, ``patterns``, ``formats``.
+- Kubernetes' own types: ``addresses``, ``urls``, ``quantities``, ``versions``, ``authorizer``.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""How the libraries declare their functions."""
+"""Overloads: how the libraries declare their functions."""
 
 from __future__ import annotations
 

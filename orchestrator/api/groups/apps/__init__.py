@@ -1,7 +1,7 @@
 """The rules of the API group ``apps``, a module for each kind. Pure.
 
 ``workload`` has what ``deployment``, ``replica_set``, ``daemon_set`` and ``stateful_set`` share;
-``controller_revision`` is the history of the last two. Pod templates are validated in ``core``.
+``controller_revision`` is the history of the last two. Pod templates are validated in ``api.pod``.
 """
 
 from __future__ import annotations

@@ -53,8 +53,7 @@ def _prepare_for_create(pod: Object) -> None:
 
 
 def _fill_status_defaults(obj: Object) -> None:
-    """Add the zero values that Go writes for conditions and container statuses, and complete ``podIP`` and
-    ``podIPs``."""
+    """Add Go's zero values to conditions and container statuses, and complete ``podIP`` and ``podIPs``."""
     status = obj.get("status")
     if not status:
         return
@@ -77,8 +76,7 @@ def _fill_status_defaults(obj: Object) -> None:
 
 
 def _prepare_for_status_update(new: Object, old: Object) -> None:
-    """Prepares a status update: keeps the stored owners, and the stored QoS class and claim statuses if they are
-    missing."""
+    """Prepares a status update: keeps the stored owners, and the stored QoS class and claim statuses if omitted."""
     meta, old_meta = new["metadata"], old["metadata"]
     if "ownerReferences" in old_meta:
         meta["ownerReferences"] = old_meta["ownerReferences"]
@@ -107,8 +105,7 @@ def _read_pod_ip(status: bytes) -> str:
 
 
 def grace_seconds(pod: Object, requested: int | None) -> int:
-    """Seconds before a deleted pod may be removed: as requested, or from its spec. 0 if it has no node or has
-    finished."""
+    """Seconds before a deleted pod may be removed: as requested, or from its spec. 0 if unscheduled or finished."""
     spec = pod.get("spec") or {}
     if not spec.get("nodeName") or (pod.get("status") or {}).get("phase") in ("Failed", "Succeeded"):
         return 0

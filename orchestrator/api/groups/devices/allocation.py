@@ -8,8 +8,7 @@ from collections.abc import Sequence
 from orchestrator.apimachinery.encoded import Object
 
 FINALIZER = "resource.kubernetes.io/delete-protection"
-"""The finalizer on claims that the scheduler has allocated. Only such claims are deallocated when their last pod
-ends."""
+"""The finalizer on claims that the scheduler allocated. Only such claims are deallocated when their last pod ends."""
 POD_CLAIM = "resource.kubernetes.io/pod-claim-name"
 """Annotation of a claim made from a template: its name in the pod's ``spec.resourceClaims``."""
 EXTENDED_CLAIM = "resource.kubernetes.io/extended-resource-claim"
