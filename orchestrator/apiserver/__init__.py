@@ -1,23 +1,29 @@
 """The API server: the only way to the store, for components by mailbox and for users by HTTPS.
 
 Keeps no state that it cannot rebuild from the store. Imports ``api`` (the schema and the rules of kinds),
-``apimachinery``, ``client.protocol`` and ``store.protocol``; never a controller, the scheduler, a kubelet or a proxy.
+``apimachinery`` and the protocols of ``client`` and ``store``; never a controller, the scheduler, a kubelet or a proxy.
 
 | in the order of a request | |
 |---|---|
-| ``http`` | the HTTPS front end: bytes become requests |
-| ``server`` | the actor; the place where everything below is put together |
-| ``authn``, ``request_authenticator``, ``authorizer``, ``rbac`` | who the caller is, and what the caller may do |
-| ``authentication``, ``authorization`` | issuers of tokens and webhooks, where they are configured |
-| ``nodes`` | the same for kubelets that connect over HTTPS |
-| ``flowcontrol``, ``fairness`` | how many requests run at once: of callers over HTTPS, and of components |
-| ``writes`` | from a request that changes something to the log |
-| ``admission`` | the plugins that change or refuse what is written |
-| ``reads`` | get, list, watch, metrics |
-| ``special`` | subresources, and kinds that need more than rules |
-| ``storage`` | requests to the store, the next package on the way |
+| ``http/``, ``frontend_messages`` | the HTTPS front end, which converts HTTP requests to messages |
+| ``server`` | the actor, which creates and connects everything below |
+| ``authentication/``, ``authorization/`` | who the caller is, and what the caller may do |
+| ``flowcontrol/`` | how many requests run at once |
+| ``resource_lookup``, ``call`` | the resource that a request names; the request together with its resource |
+| ``writes/`` | the path from a request that changes an object to the store |
+| ``objects``, ``managed``, ``uids``, ``cause`` | decoding of bodies, managed fields, UIDs, the cause of a change |
+| ``admission/`` | the plugins that change or reject a write |
+| ``dispatch``, ``reads/`` | the handlers of all other requests; get, list, watch and resource metrics |
+| ``registry/`` | subresources, and kinds that need more than their rules |
+| ``versions``, ``conversion/`` | conversion between API versions, without and with a webhook |
+| ``keys``, ``storage`` | keys and requests of the store, the next package on the path |
 
-Beside it: ``config`` (the settings), ``flags`` (how users name some of them), ``audit`` (the audit log), ``mirror``
-(decoded copies of the kinds that decide about requests), ``bootstrap`` (the first objects), ``endpoint_reconciler``
-(the addresses of the API's own Service), ``tokens``, ``certs``, ``streaming`` (logs, exec, port-forward).
+Beside that path:
+
+- Settings: ``config``, ``flags``, ``config_files``, ``reloading``.
+- State: ``mirror`` (in-memory copies of the kinds that authorization and admission read), ``listeners`` (its
+  consumers), ``bootstrap/`` (the default objects), ``retention`` (expiry of Events), ``audit/`` (the audit log).
+- Other servers: ``aggregation/`` (aggregated APIs), ``streaming/`` (logs, exec, port-forward, proxy), ``kubelets/``
+  (the kubelets' HTTPS API), ``outbound`` and ``webhook_service`` (calls to external services).
+- Formats: ``exposition`` (Prometheus metrics), ``go_types`` (Go's type names in error messages).
 """

@@ -67,7 +67,7 @@ class Call:
         self.tag = tag
         self.warnings: list[str] = []
         self.record: Any = None
-        """The request in the audit log (``audit.event.Record``); None: it is not recorded."""
+        """The request in the audit log (``audit.event.AuditRecord``); None: it is not recorded."""
         self.verb: Verb = request.verb
         self.options: Options = request.options
         target = request.target

@@ -213,7 +213,7 @@ class DefinitionsReply(msgspec.Struct, frozen=True, array_like=True):
 class GetDefinitions(Ask[DefinitionsReply], wire_name="orchestrator.apiserver.door_messages.Define"):
     """Get the CustomResourceDefinitions and aggregated APIs if they are newer than ``generation``.
 
-    ``wait``: answer when they are, or after ``DEFINE_SECONDS``.
+    ``wait``: reply when they are, or after ``DEFINE_SECONDS``.
     """
 
     generation: int = 0

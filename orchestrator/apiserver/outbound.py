@@ -21,7 +21,7 @@ MAX_RESPONSE_BYTES = 4 * 1024 * 1024
 
 
 class CallError(Exception):
-    """The service did not answer as expected; the message says why."""
+    """The service did not respond as expected; the message says why."""
 
 
 class OutboundClient:
@@ -51,7 +51,7 @@ class OutboundClient:
         try:
             document = orjson.loads(content)
         except orjson.JSONDecodeError as error:
-            raise CallError(f"{method} {url}: the answer is not JSON") from error
+            raise CallError(f"{method} {url}: the response is not JSON") from error
         if not isinstance(document, dict):
             raise CallError(f"{method} {url}: expected a JSON object, found {type(document).__name__}")
         return document

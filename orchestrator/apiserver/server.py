@@ -413,7 +413,7 @@ class ApiServer(Actor):
         return DefinitionsReply(self._kinds.changes_since(message.generation), self._servers.list_apis())
 
     async def _wait_for_definitions(self, message: GetDefinitions, changed: asyncio.Event) -> DefinitionsReply:
-        """Answer a ``GetDefinitions`` when a definition has changed, or after ``DEFINE_SECONDS`` at the latest."""
+        """Reply to ``GetDefinitions`` when a definition has changed, or after ``DEFINE_SECONDS`` at the latest."""
         limit = self.context.clock.call_later(DEFINE_SECONDS, self._wake_definition_waiters)
         try:
             await changed.wait()

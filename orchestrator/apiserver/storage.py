@@ -32,7 +32,7 @@ STORE_SECONDS = 30.0
 """How long the store may take to answer; then the request fails with a timeout."""
 
 NO_LEASE = "lease"
-"""The refusal code for a lease that has expired or was revoked."""
+"""The error code for a lease that has expired or was revoked."""
 
 R = TypeVar("R")
 
@@ -136,7 +136,7 @@ class StoreClient:
 
 
 def translate_store_error(refused: Refused) -> errors.StatusError:
-    """The ``StatusError`` for a refusal of the store."""
+    """The ``StatusError`` for an error of the store."""
     if refused.code == "compacted":
         return errors.expired(COMPACTED)
     if refused.code == "future":
@@ -146,7 +146,7 @@ def translate_store_error(refused: Refused) -> errors.StatusError:
 
 
 def revisions_of(refused: Refused) -> tuple[int, int]:
-    """The requested and the current revision in a refusal of the store; zeros if it does not name them."""
+    """The requested and the current revision in an error of the store; zeros if it does not name them."""
     detail = refused.detail
     if isinstance(detail, Mapping):
         return int(detail.get("asked", 0)), int(detail.get("current", 0))

@@ -47,7 +47,7 @@ class WebhookService:
         try:
             return msgspec.convert(response.get("status") or {}, kind)
         except msgspec.ValidationError as error:
-            raise CallError(f"POST {url}: the answer is wrong: {error}") from error
+            raise CallError(f"POST {url}: the response is invalid: {error}") from error
 
 
 def read_service(path: Path) -> WebhookService:

@@ -6,14 +6,15 @@ component.
 
 In reading order:
 
-- ``protocol`` (requests and replies), ``kinds``, ``requests`` and ``splice`` (build a request for each verb)
+- ``protocol`` (requests and responses), ``errors``, ``kinds``, ``requests`` and ``splice`` (a request for each verb)
 - ``transport`` (the interface), ``mailbox`` and ``https`` (its two implementations)
 - ``kubeconfig`` (finds the credentials), ``credentials`` (TLS context and headers), also used by the command line
 - ``client`` (typed verbs), ``coalescer`` (sends the requests of one turn of the event loop together)
-- ``view`` (one object), ``cache``, ``subscription``, ``reflector`` (list and watch), ``informer`` (updates one cache),
-  ``informers`` (one cache of each kind per process)
-- ``workqueue``, ``recorder`` (Events), ``election``, ``fake`` (an API server for tests)
-- ``node_requests`` (what the API server asks of a kubelet), with ``node``, ``node_images`` and ``node_usage``
+- ``view`` (one object), ``cache``, ``subscription``, ``messages``, ``reflector`` (list and watch), ``informer``
+  (updates one cache), ``informers`` (one cache of each kind per process)
+- ``definitions`` (CustomResourceDefinitions without their schemas), ``served_kinds`` (all built-in and custom kinds)
+- ``workqueue``, ``recorder`` (Events), ``election``
+- ``node_requests`` and ``nodes/`` (the protocols between the API server and nodes)
 
 The next package on the path of a request is ``controllers``.
 """

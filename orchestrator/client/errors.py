@@ -7,7 +7,7 @@ class TransportError(Exception):
     """No reply arrived: the server is down, restarting or unreachable. A write may or may not have been applied."""
 
     def __init__(self, what: str, reason: str) -> None:
-        super().__init__(f"{what}: expected an answer of the API server, found {reason}")
+        super().__init__(f"{what}: expected a response of the API server, found {reason}")
         self.what = what
         self.reason = reason
 

@@ -15,7 +15,7 @@ from orchestrator.client.messages import Enqueue, InformerRequest, RequestProgre
 from orchestrator.client.subscription import Keys, Subscriptions
 
 SpawnInformer = Callable[[Callable[[], Informer], str], Awaitable[Ref[InformerRequest]]]
-"""Starts a supervised informer with a name. The composition root decides its parent."""
+"""Starts a supervised informer with a name. The owner of the informers chooses its parent."""
 
 
 SYNC_SECONDS = 60.0

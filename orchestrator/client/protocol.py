@@ -85,7 +85,7 @@ class Options(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
 
 
 class Identity(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """The caller of a request. Components in the daemon's process get their identity from the composition root."""
+    """The caller of a request. Components in the daemon's process get their identity from ``orchestrator.cluster``."""
 
     user: str
     groups: tuple[str, ...] = ()
@@ -118,7 +118,8 @@ class Request(msgspec.Struct, frozen=True, array_like=True, gc=False):
     cause: Cause | None = None
     """The cause of this write, if the writes of a batch have different causes. If None, the message's trace is used."""
     order: tuple[str, ...] = ()
-    """The strict validation errors that the body could cause, in the order of its text (``api.jsontext.order``).
+    """The strict validation errors that the body could cause, in the order of its text
+    (``api.codec.jsontext.list_strict_errors_in_order``).
 
     It is set only together with ``problems``.
     """

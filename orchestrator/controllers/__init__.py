@@ -1,6 +1,6 @@
 """The controllers of kube-controller-manager: each drives one kind of object to the state that its spec describes.
 
-``registry.CONTROLLERS`` lists them all; ``orchestrator/cluster`` starts each as a supervised actor with its own
+``registry.CONTROLLERS`` lists them all; ``orchestrator.cluster`` starts each as a supervised actor with its own
 ServiceAccount. They read informer caches and write through ``client``, and never import the API server, the store or
 another component. How to add one: docs/controllers.md.
 
@@ -8,13 +8,15 @@ In reading order:
 
 | folder | contents |
 |---|---|
-| ``machinery`` | the base class ``Controller`` and what several controllers share; garbage collection and CRDs |
+| ``framework`` | the base class ``Controller`` and what several controllers share |
 | ``workloads`` | Deployment, ReplicaSet, StatefulSet, DaemonSet, autoscaling, disruption budgets |
 | ``jobs`` | Job, CronJob, removal of finished Jobs |
 | ``services`` | EndpointSlice and Endpoints, load balancers, network policies, ServiceCIDRs |
 | ``nodes`` | node health and taints, eviction, garbage collection of pods |
 | ``volumes`` | binding, provisioning and protection of PersistentVolumes and their claims |
 | ``accounts`` | Namespace, ServiceAccount, cluster CA certificate, ResourceQuota, ClusterRole aggregation |
+| ``api`` | garbage collection, CustomResourceDefinitions, APIServices, storage migration |
+| ``devices`` | ResourceClaims, eviction of pods whose devices are tainted |
 | ``stages`` | KWOK's Stages, for simulated nodes only |
 
 A controller's module has the name of its kind. Its docstring states the invariant that the controller maintains; a

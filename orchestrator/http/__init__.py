@@ -1,6 +1,14 @@
-"""What every HTTP proxy in Podium needs: the headers that a hop keeps, and connections that switch protocols.
-``spdy`` is the framing of exec, attach and port-forward, which the API server and the kubelet's ``cri`` runtime speak.
-``server`` takes HTTP/1.1 and HTTP/2 on the same port; ``http2/`` has the latter.
+"""HTTP protocol code that knows nothing of Kubernetes objects.
 
-Used by the ``proxy`` subresources and aggregated APIs of the API server, and by the routers of Ingresses and Gateways.
+| in reading order | |
+|---|---|
+| ``headers``, ``http``, ``grpc`` | what proxies need to forward requests and responses |
+| ``tunnel`` | connections that have switched to another protocol, such as WebSocket |
+| ``spdy`` | the framing of exec, attach and port-forward |
+| ``server``, ``http2/`` | a server for HTTP/1.1 and HTTP/2 on the same port; HTTP/2 itself |
+| ``http1_server``, ``http1_client`` | a minimal HTTP/1.1 server and client on httptools |
+
+The proxies are in the API server (``proxy`` subresources, aggregated APIs) and in the routers of Ingresses and
+Gateways. The API server and the kubelet's ``cri`` runtime speak SPDY. The store uses the httptools modules for the etcd
+API and the etcd backend.
 """

@@ -1,4 +1,4 @@
-"""HTTP/1.1 for the gateway: a connection parses requests (httptools), passes them on one at a time, and answers.
+"""A minimal HTTP/1.1 server on httptools: a connection parses requests and passes them to a handler one at a time.
 
 Requests of one connection are served in order. A few may wait; then the connection is not read any further.
 """
@@ -50,7 +50,8 @@ class GatewayRequest:
 
 
 class GatewayConnection(asyncio.Protocol):
-    """Calls ``serve`` with one request at a time. ``serve`` must answer it, or stream a response and end the stream."""
+    """Calls ``serve`` with one request at a time. ``serve`` must send a response, or stream a response and end the
+    stream."""
 
     def __init__(self, serve: Callable[[GatewayRequest], None], closed: Callable[[GatewayConnection], None]) -> None:
         self._serve = serve

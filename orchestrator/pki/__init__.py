@@ -1,0 +1,8 @@
+"""X.509 certificates.
+
+| in reading order | |
+|---|---|
+| ``certificates`` | the cluster's CA, and its server and client certificates |
+| ``signing`` | reads and signs certificate signing requests |
+| ``self_issued`` | trusts server certificates whose subject equals the name of their issuer |
+"""

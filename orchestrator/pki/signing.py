@@ -1,6 +1,6 @@
 """Reads certificate signing requests, and signs those of the built-in signers ``kubernetes.io/...`` by their rules.
 
-``cryptography`` is imported inside the functions, as in ``certs``.
+``cryptography`` is imported inside the functions, as in ``pki.certificates``.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The plugin interface: a filter says which nodes cannot take a pod and why, a score rates the others.
 
-A plugin answers for many nodes at once, with numpy arrays in the order of the given ``Nodes``. To add one, declare an
+A plugin evaluates many nodes at once, with numpy arrays in the order of the given ``Nodes``. To add one, declare an
 entry point in the group ``podium.scheduler.plugins`` whose object is a ``Filter`` or ``Score`` class::
 
     class Quiet(Score):
@@ -32,7 +32,7 @@ MAX_SCORE = 100
 
 
 class Scope(Enum):
-    """What a plugin's answer about a node depends on. The plugin is called again only when this may have changed."""
+    """What a plugin's result for a node depends on. The plugin is called again only when this may have changed."""
 
     STATIC = "static"
     """The Node object alone."""

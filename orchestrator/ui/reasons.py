@@ -35,7 +35,7 @@ NAMESPACE_KINDS = (kinds.SERVICES, kinds.REPLICASETS, kinds.STATEFULSETS, kinds.
 
 
 async def build_why_response(api: Ref[ServerRequest], identity: Identity, subject: Subject) -> Object:
-    """The root cause and the next step; empty texts if nothing is wrong."""
+    """The root cause and the next step; empty strings if nothing is wrong."""
     diagnosis = await _diagnose_subject(api, identity, subject) or Reason("")
     return {"sentence": diagnosis.sentence, "next": diagnosis.next, "path": list(diagnosis.path)}
 

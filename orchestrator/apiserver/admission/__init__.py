@@ -1,13 +1,15 @@
-"""Admission: what changes or refuses an object between its author and the store.
+"""Admission: the plugins that change or reject an object before it is stored.
 
-``plugins`` lists the built-in plugins in Kubernetes' order and says what a plugin is. To add one, write a function of a
-``Write`` in a file of its own and give it a row in ``plugins.build_builtin_plugins``, its name in
-``config.ADMISSION_ORDER``, and a test in ``tests/apiserver/admission``. A plugin of a program that embeds the server is
-an argument of ``ApiServer``.
+``plugins`` defines ``Plugin`` and lists the built-in plugins in Kubernetes' order; ``configuration`` reads their
+settings. Each has a module of its own, such as ``limit_ranger``; PodSecurity has the package ``pod_security/``. To add
+a plugin, write a function of a ``Write`` in a new module, and add a row to ``plugins.build_builtin_plugins``, its name
+to ``ADMISSION_ORDER`` in ``apiserver.config``, and a test to ``tests/apiserver/admission``. A program that embeds the
+server passes its plugins to ``ApiServer``.
 
-``policies`` evaluates the expressions of MutatingAdmissionPolicies and ValidatingAdmissionPolicies. ``webhooks`` calls
-the programs that MutatingWebhookConfigurations and ValidatingWebhookConfigurations name. Both select requests by
-``matching``.
+``policies/`` evaluates the expressions of MutatingAdmissionPolicies and ValidatingAdmissionPolicies. ``webhooks/``
+calls the servers that MutatingWebhookConfigurations and ValidatingWebhookConfigurations name. Both select requests with
+``matching/``.
 
-``needs`` says which objects the plugins will look up. ``quota`` (with ``usage``) charges all writes of a turn at once.
+``prefetch`` finds the objects that the plugins will look up. ``quota`` (with ``usage``) charges all writes of a turn at
+once.
 """

@@ -60,7 +60,7 @@ class Plugin(msgspec.Struct, frozen=True):
     of the external services. None means never."""
     concerns_alike: RequestFilter = lambda operation, resource, subresource: False
     """Says, for an operation, resource and subresource, whether ``concerns`` depends only on the new object and on
-    mirrored objects. If so, ``writes.cache`` may be used for the writes that stay in the queue."""
+    mirrored objects. If so, ``writes.template_cache`` may be used for the writes that stay in the queue."""
     versions: Callable[[Write], Iterable[Resource]] | None = None
     """Returns the resources that a validating plugin's rules match. Their versions may differ from the requested
     one."""
@@ -69,7 +69,8 @@ class Plugin(msgspec.Struct, frozen=True):
     of_nodes: bool = False
     """The plugin runs only for kubelets that connect over HTTPS."""
     repeatable: bool = False
-    """Whether the result depends only on the request and on mirrored objects, so that ``writes.cache`` may reuse it."""
+    """Whether the result depends only on the request and on mirrored objects, so that ``writes.template_cache`` may
+    reuse it."""
 
 
 def build_builtin_plugins(

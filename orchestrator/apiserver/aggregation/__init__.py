@@ -9,9 +9,11 @@ the front proxy. ``ApiServer`` keeps the list of these APIs: it asks each server
 |---|---|
 | ``definition`` | reads an APIService; the names and versions of an aggregated API |
 | ``discovery``, ``documents`` | add aggregated APIs to the discovery documents. Pure |
+| ``openapi`` | adds their types to ``/openapi/v2`` |
 | ``front_proxy`` | the certificates by which such a server trusts this one. Pure |
 | ``connections`` | TLS settings and headers of the requests to it |
 | ``checks`` | one request to a server for its resources |
 | ``servers`` | all aggregated APIs of an ``ApiServer`` |
 | ``forwarding`` | forwards a request of ``HttpServer`` |
+| ``reading`` | reads documents of aggregated APIs for components of the cluster |
 """

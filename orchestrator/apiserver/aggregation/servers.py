@@ -33,7 +33,7 @@ from orchestrator.client.requests import patch
 
 RECHECK_SECONDS = 30.0
 RETRY_SECONDS = 2.0
-"""How soon a server that does not answer is asked again."""
+"""The delay before a server that does not respond is checked again."""
 
 UNAVAILABLE = "service unavailable"
 Submit = Callable[[ApiRequest], Awaitable[Response]]

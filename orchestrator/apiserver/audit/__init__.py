@@ -1,7 +1,8 @@
-"""The audit log: who asked for what, and what came of it, as events of ``audit.k8s.io/v1``.
+"""The audit log: who sent which request, and with what result, as events of ``audit.k8s.io/v1``.
 
 | in reading order | |
 |---|---|
+| ``settings``, ``stages`` | the settings of the log; the stages of a request that have an event |
 | ``policy`` | which requests are recorded, and how much of them |
 | ``event`` | one request and its events |
 | ``audit`` | follows requests from their arrival to their response |

@@ -1,10 +1,14 @@
-"""Bearer tokens other than those of ServiceAccounts (``authn``), which the server itself issues.
+"""Authentication: finds the user who sent an HTTPS request.
 
-| | |
+| in reading order | |
 |---|---|
-| ``bootstrap_tokens`` | tokens in Secrets, by which new nodes ask for their certificate |
+| ``credentials`` | reads credentials and impersonation from the headers |
+| ``request_authenticator`` | tries the methods below for a request, and checks impersonation |
+| ``authenticator`` | client certificates, ServiceAccount tokens and anonymous access |
+| ``tokens`` | signs and verifies the tokens of ServiceAccounts |
+| ``bootstrap_tokens`` | tokens in Secrets, with which new nodes request their certificate |
+| ``sessions`` | login links and session tokens of the web page |
 | ``configuration`` | reads an ``AuthenticationConfiguration`` |
 | ``issuer``, ``claims`` | tokens of OpenID Connect issuers, and the users that their claims describe |
-| ``sessions`` | login links and session tokens of the web page |
-| ``webhook`` | tokens that a service outside knows |
+| ``webhook`` | tokens that an external service verifies |
 """

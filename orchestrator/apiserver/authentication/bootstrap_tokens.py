@@ -1,4 +1,4 @@
-"""Bootstrap tokens: ``id.secret``, kept in the Secret ``bootstrap-token-ID`` of ``kube-system``."""
+"""Bootstrap tokens: ``id.secret``, stored in the Secret ``bootstrap-token-ID`` of ``kube-system``."""
 
 from __future__ import annotations
 

@@ -42,7 +42,7 @@ class TokenClaims:
 
 
 class TokenSigner:
-    """Signs and verifies tokens. ``pem`` is a private key, ECDSA (as ``certs`` creates it) or RSA.
+    """Signs and verifies tokens. ``pem`` is a private key, ECDSA (as ``pki.certificates`` creates it) or RSA.
 
     The key is parsed at its first use, because the ``cryptography`` package takes 8 MB of memory.
     """

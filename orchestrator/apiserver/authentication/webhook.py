@@ -1,4 +1,4 @@
-"""Webhook token authentication: a service outside answers TokenReviews, as kube-apiserver asks them."""
+"""Webhook token authentication: sends TokenReviews to an external service, as kube-apiserver does."""
 
 from __future__ import annotations
 

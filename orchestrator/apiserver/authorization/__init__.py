@@ -1,10 +1,14 @@
-"""The chain of authorizers that an ``AuthorizationConfiguration`` describes, for callers over HTTPS.
+"""Authorization: decides whether a user may send a request.
 
-Without such a configuration ``authorizer`` asks the node authorizer and RBAC, and nothing here is imported.
+By default the node authorizer decides first, then RBAC. For callers over HTTPS, an ``AuthorizationConfiguration`` can
+replace that order with a chain of authorizers.
 
-| | |
+| in reading order | |
 |---|---|
-| ``configuration`` | reads the file |
-| ``webhook`` | asks a service outside, and caches its responses |
-| ``chain`` | asks one authorizer after the other, until one decides |
+| ``authorizer`` | the entry point |
+| ``rbac`` | an index of roles and bindings by subject |
+| ``nodes/`` | the node authorizer and the admission plugin NodeRestriction |
+| ``configuration``, ``modes`` | read the configuration file, or the older list of modes |
+| ``chain`` | calls the configured authorizers in order, until one decides |
+| ``webhook`` | calls an external service, and caches its responses |
 """

@@ -85,7 +85,7 @@ class WebhookAuthorizer:
                 self._outbound, review, settings.timeout_seconds, AccessReviewStatus
             )
         except CallError as error:
-            log.warning("an authorization webhook gave no answer", reason=str(error), denied=settings.denies_on_failure)
+            log.warning("an authorization webhook failed", reason=str(error), denied=settings.denies_on_failure)
             return failed
         if status.denied:
             return settings.refused_seconds, AuthorizerDecision(False, status.reason)

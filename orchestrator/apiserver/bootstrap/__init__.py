@@ -1,6 +1,14 @@
 """The objects that a new cluster starts with: namespaces, roles, priority classes, flow control, the API's Service.
 
-Called by ``ApiServer`` at its start. Pure. Reading order: ``roles`` (ClusterRoles of users and components),
-``build_controller_roles``, ``endpoints`` (endpoints of the Service ``default/kubernetes``), ``objects`` (all other
-objects, and the complete list), ``role_updates`` (what stored roles and bindings lack after an upgrade).
+``ApiServer`` creates them at its start. Only the last two modules do I/O.
+
+| in reading order | |
+|---|---|
+| ``roles``, ``controller_roles`` | the ClusterRoles of users and components, and those of controllers |
+| ``flow_control`` | the default priority levels and flow schemas |
+| ``endpoints`` | the endpoints of the Service ``default/kubernetes`` |
+| ``objects`` | all other objects, and the complete list |
+| ``role_updates`` | adds what stored roles and bindings lack after an upgrade |
+| ``default_objects`` | writes the objects |
+| ``endpoint_reconciler`` | keeps the endpoints equal to the addresses of the live API servers |
 """

@@ -1,10 +1,13 @@
-"""Priority and fairness for callers over HTTPS, as FlowSchemas and PriorityLevelConfigurations say.
+"""Limits on concurrent requests.
 
-Components in the cluster's own processes have the simpler limits of ``fairness``.
+Callers over HTTPS pass API Priority and Fairness, as FlowSchemas and PriorityLevelConfigurations define it. Components
+in the cluster's own processes have simpler limits.
 
 | in reading order | |
 |---|---|
+| ``gate`` | the entry point for HTTPS requests |
 | ``schemas`` | which FlowSchema a request belongs to, and to which flow |
 | ``levels`` | the seats and queues of the priority levels |
-| ``control`` | keeps both current, and leads requests through them |
+| ``control`` | keeps schemas and levels current, and applies them to requests |
+| ``fairness`` | the limits for components, in total and per user |
 """

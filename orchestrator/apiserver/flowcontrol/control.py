@@ -71,7 +71,7 @@ class FlowControl:
         self._mirror = mirror
         self._follow = follow
         self.write_status: Callable[[str, Object], None] = lambda name, status: None
-        """Writes the status of a FlowSchema, by name. Set by ``Entry``."""
+        """Writes the status of a FlowSchema, by name. Set by ``FlowControlGate``."""
         self._starting = asyncio.Lock()
         self.ready = False
         self._changed = True

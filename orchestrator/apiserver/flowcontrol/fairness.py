@@ -1,7 +1,7 @@
 """Concurrency limits for requests of components, in total and per user, so that one user cannot block the others.
 
-Each running request holds a seat. Without a free seat it waits in its user's queue; a full queue answers 429. Watches
-and members of ``system:masters`` are exempt.
+Each running request holds a seat. Without a free seat it waits in its user's queue; if the queue is full, the response
+is 429. Watches and members of ``system:masters`` are exempt.
 """
 
 from __future__ import annotations

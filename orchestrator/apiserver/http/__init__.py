@@ -1,9 +1,19 @@
 """The HTTPS front end of the API server: converts HTTP requests to messages and replies to HTTP responses.
 
-It has no code for specific kinds and makes no decisions about requests. The composition root starts its actor
-``HttpServer``, in the process of the ``ApiServer`` or in another; the two communicate only by messages. In the order of
-a request: ``door`` (the routing table and the list of middleware), ``routing``, ``paths``, ``middleware``, ``query``,
-``bodies``, ``negotiation``, ``responses`` (with ``tables``, ``jsoncache`` and ``listcache``), ``watching``.
-``nonresource`` serves the other paths, with documents from ``plain`` and metrics from ``measures``. The routes of logs,
-exec and proxies are in ``streaming.routes``; the composition root passes in the routes of the web page.
+It has no code for specific kinds and makes no decisions about requests. ``orchestrator.cluster`` starts its actor
+``HttpServer``, in the process of the ``ApiServer`` or in another; the two communicate only by messages.
+
+| in the order of a request | |
+|---|---|
+| ``server``, ``routing`` | the actor, with its routing table and its list of middleware; the router |
+| ``middleware``, ``identity``, ``audit`` | the middleware; authentication and audit events of a request |
+| ``paths``, ``verbs``, ``query``, ``deadline`` | parse the path, the method and the query |
+| ``definitions``, ``deprecations`` | the served resources, and warnings for deprecated ones |
+| ``encoding/`` | request bodies, content negotiation and responses |
+| ``watch_stream``, ``watching``, ``websocket_streams`` | watches; watches and logs over WebSocket |
+| ``nonresource``, ``server_documents``, ``metrics``, ``cluster_info`` | the non-resource paths |
+| ``aggregated``, ``history`` | requests for aggregated APIs; reads at an earlier time |
+| ``streams``, ``closing`` | track long-running requests, and close connections when the server stops |
+
+The routes of logs, exec and proxies are in ``streaming.routes``. The routes of the web page are passed in.
 """

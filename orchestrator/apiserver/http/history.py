@@ -1,7 +1,8 @@
-"""``GET /podium/v1/at/MOMENT/...``: the Kubernetes API as it was at an earlier moment, read-only.
+"""``GET /podium/v1/at/MOMENT/...``: the Kubernetes API as it was at an earlier time, read-only.
 
-What follows the moment is a path of the API, with its query. So ``kubectl --server https://HOST:PORT/podium/v1/at/10m``
-works too. Without such a path, the response gives the revision and time of the moment.
+``MOMENT`` is a revision, a duration or a timestamp. What follows it is a path of the API, with its query. So
+``kubectl --server https://HOST:PORT/podium/v1/at/10m`` works too. Without such a path, the response gives the revision
+and its timestamp.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ ResourceHandler = Callable[[Exchange, ResourcePath, FoundRevision], Awaitable[we
 async def serve_past(
     serve_resource: ResourceHandler, serve_document: Handler, exchange: Exchange
 ) -> web.StreamResponse:
-    """Serve a read at an earlier moment. It is authorized by the user's current permissions."""
+    """Serve a read at an earlier time. It is authorized by the user's current permissions."""
     request = exchange.request
     text, _, rest = request.path.removeprefix(AT).partition("/")
     if "system:unauthenticated" in exchange.user.groups:
@@ -57,6 +58,6 @@ def require_readable_in_past(verb: Verb, group: str, subresource: str) -> None:
     """Check that a request reads stored objects, since nothing else can be read at an earlier time. Raises
     BadRequest."""
     if verb not in READ or subresource:
-        raise errors.bad_request("only objects and lists of them can be read at an earlier moment")
+        raise errors.bad_request("only objects and lists of them can be read at an earlier time")
     if group == MEASURED:
         raise errors.bad_request("usage is not recorded")

@@ -236,7 +236,7 @@ class HttpServer(Actor):
     async def resource(
         self, exchange: Exchange, path: ResourcePath, moment: FoundRevision | None = None
     ) -> web.StreamResponse:
-        """Answer a request for a resource; with ``moment``, as it was then."""
+        """Serve a request for a resource. With ``moment``, the resource is read at that earlier revision."""
         request, who, target = exchange.request, exchange.user, path.target
         resource = await self._definitions.find_resource(target)
         if resource is None:

@@ -1,4 +1,4 @@
-"""Serves a watch: a response of events until its timeout, its refusal or the client's disconnect."""
+"""Serves a watch: a response of events until its timeout, an error or the client's disconnect."""
 
 from __future__ import annotations
 

@@ -1,11 +1,11 @@
 """The HTTPS API of kubelets, which clients reach at the port of a node or by ``nodes/proxy``.
 
-- ``paths`` serves the requests, whichever way they come.
-- ``summary``, ``build_pod_metrics`` and ``container_metrics`` (pure) make the documents for monitoring from what the
-  kubelet measures, in the format of ``exposition``.
+- ``paths`` serves the requests that arrive by either way; ``images`` serves those of ``podium image``.
+- ``summary``, ``pod_metrics`` and ``container_metrics`` (pure) build the documents for monitoring from the kubelet's
+  measurements.
 - ``port`` is the actor that listens for one node; ``access`` authenticates and authorizes its clients.
+- ``sessions`` serves logs, exec and the other sessions to an API server on another machine.
 
-The API server's process does this for its nodes. Kubelets only answer messages
-(``orchestrator.client.nodes.sessions``), so they need no HTTP server, and a cluster without ports pays nothing for
-them.
+The API server's process serves this API for its nodes. Kubelets only reply to messages
+(``orchestrator.client.node_requests``), so they need no HTTP server, and a cluster without ports pays nothing for them.
 """

@@ -42,7 +42,7 @@ PORTS = "port"
 async def serve_kubelet(
     actor: Actor, api: Ref[ApiRequest], request: web.BaseRequest, backend: Backend, path: str
 ) -> web.StreamResponse:
-    """Answer an authorized request for ``path`` of the node's kubelet."""
+    """Serve an authorized request for ``path`` of the node's kubelet."""
     kubelet = KubeletRequestContext(actor, api, request, backend)
     try:
         return await _dispatch_kubelet_path(kubelet, path.strip("/").split("/"))

@@ -1,5 +1,9 @@
-"""Requests that change nothing: ``get``, ``list`` (with ``paging``), ``watch``, ``resource_metrics`` and
-``components``.
+"""The handlers of requests that change nothing.
 
-``selection`` parses the selectors of a request. ``filtering`` tests the events of a watch that the store cannot select.
+- ``get``, ``list`` (with ``paging``) and ``watch`` read stored objects.
+- ``selection`` parses the selectors of a request. ``filtering`` tests the events of a watch that the store cannot
+  select.
+- ``past``, ``history`` and ``timeline`` read the recorded history: objects at an earlier time, the versions of one
+  object, and the changes of all objects.
+- ``resource_metrics`` and ``components`` build objects that are never stored.
 """

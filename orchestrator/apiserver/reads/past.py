@@ -1,4 +1,4 @@
-"""GET and LIST at an earlier moment: the same reads, from the recorded history in place of the store."""
+"""GET and LIST at an earlier time: the same reads, from the recorded history in place of the store."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ class PastStoreClient(StoreClient):
 
 
 async def await_recorder_reply(reply: Awaitable[R]) -> R:
-    """The recorder's reply. Its refusals become errors that say what is recorded."""
+    """The recorder's reply. Its errors become API errors that say what is recorded."""
     try:
         return await reply
     except Refused as refused:

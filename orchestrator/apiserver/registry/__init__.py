@@ -1,7 +1,8 @@
-"""What is special about single kinds and subresources.
+"""The behaviour of single kinds and subresources, beyond the common paths of reads and writes.
 
-``binding``, ``scale``, ``finalize`` and ``ephemeral`` are rows of ``writes.table``. ``eviction``, ``token`` and
-``reviews`` answer requests that store nothing. ``kinds`` says what is checked or reserved before a kind is validated:
-``escalation`` for roles, ``services`` with ``allocator`` for cluster addresses and node ports. ``claim_status``
-authorizes the parts of a ResourceClaim's status.
+- ``binding``, ``scale``, ``finalize``, ``ephemeral`` and ``resize`` implement writes to subresources.
+- ``eviction``, ``token`` and ``reviews`` handle requests that store no object of their own.
+- ``kinds`` lists what is checked or reserved before a kind is validated: ``escalation`` for roles; ``services`` with
+  ``families`` and ``allocator`` for cluster addresses and node ports; ``signing_requests`` and ``pod_certificates`` for
+  certificate requests; ``devices`` and ``claim_status`` for dynamic resource allocation.
 """

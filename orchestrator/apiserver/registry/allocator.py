@@ -25,7 +25,7 @@ Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 
 class AllocationError(Exception):
-    """The address or port asked for belongs to another Service, or lies outside of the range."""
+    """The requested address or port belongs to another Service, or lies outside of the range."""
 
 
 class ServiceAllocator:

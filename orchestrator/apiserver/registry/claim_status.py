@@ -40,7 +40,7 @@ class Permission(NamedTuple):
     """The field of the status that the error names."""
     text: str
     choices: tuple[RequestAttributes, ...]
-    """It is enough that one is allowed. The error explains the refusal of the first."""
+    """It is enough that one is allowed. The error explains why the first is denied."""
 
 
 def is_claim_status(resource: Resource, subresource: str) -> bool:

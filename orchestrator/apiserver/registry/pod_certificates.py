@@ -1,6 +1,6 @@
 """PodCertificateRequests: the key has to belong to the requestor, and only the signer decides, once.
 
-``cryptography`` is imported inside the functions, as in ``certs``.
+``cryptography`` is imported inside the functions, as in ``pki.certificates``.
 """
 
 from __future__ import annotations

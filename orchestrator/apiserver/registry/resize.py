@@ -44,7 +44,7 @@ def _copy_resizable_fields(new: Object, old: Object) -> Object:
 
 
 def validate_resize(new: Object, old: Object) -> list[FieldError]:
-    """The errors in a resized pod, with the texts of Kubernetes."""
+    """The errors in a resized pod, with Kubernetes' messages."""
     if MIRROR in (old["metadata"].get("annotations") or {}):
         return [forbidden(Path(""), "static pods cannot be resized")]
     errors = validate_changed_pod(new, old)

@@ -31,7 +31,7 @@ REVIEW = WriteAction(Operation.CREATE, decode_review, prepares=False, encodes=Fa
 
 
 class ReviewHandler:
-    """Answers all kinds of reviews."""
+    """Handles all kinds of reviews."""
 
     def __init__(
         self, admit: Admit, authenticator: TokenAuthenticator, authorizer: Authorizer, audiences: tuple[str, ...]

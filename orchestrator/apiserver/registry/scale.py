@@ -1,4 +1,4 @@
-"""``decode_scale``: reads and writes the replicas of a workload as an ``autoscaling/v1`` Scale."""
+"""The ``scale`` subresource: reads and writes the replicas of a workload as an ``autoscaling/v1`` Scale."""
 
 from __future__ import annotations
 

@@ -34,7 +34,7 @@ TOKEN_REQUEST = WriteAction(Operation.CREATE, decode_token_request, prepares=Fal
 
 
 class TokenIssuer:
-    """Answers TokenRequests. ``tokens`` None: there is no key, and every request is refused."""
+    """Handles TokenRequests. If ``tokens`` is None, there is no key, and every request is refused."""
 
     def __init__(
         self,

@@ -59,7 +59,7 @@ def is_number(port: str) -> bool:
 def select_pod_port(pod: Mapping[str, Any], target: ProxyTarget) -> int:
     """The requested port, else the pod's first declared one, else the default of the scheme.
 
-    Raises ServiceUnavailable if ``asked.port`` is not a port number.
+    Raises ServiceUnavailable if ``target.port`` is not a port number.
     """
     if target.port:
         if not is_number(target.port):

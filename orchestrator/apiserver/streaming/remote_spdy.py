@@ -77,7 +77,7 @@ class SpdyStreams:
         self._early: list[tuple[str, bytes, bool]] = []
 
     async def wait_until_opened(self, wanted: set[str]) -> None:
-        """Wait until the client has opened these streams. What it sends meanwhile is kept."""
+        """Wait until the client has opened these streams. What it sends meanwhile is buffered."""
         async for event in self._input:
             if event[0]:
                 self._early.append(event)

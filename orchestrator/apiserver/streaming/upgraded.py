@@ -45,7 +45,7 @@ class UpgradedConnection:
 
     @classmethod
     async def accept(cls, request: web.BaseRequest, protocol: str) -> Self:
-        """Answer the request and take over its connection. Raises ConnectionError if the client has gone."""
+        """Respond to the request and take over its connection. Raises ConnectionError if the client has gone."""
         headers = {"Connection": "Upgrade", "Upgrade": SPDY, VERSIONS: protocol}
         response = web.StreamResponse(status=101, reason="Switching Protocols", headers=headers)
         response.force_close()

@@ -1,16 +1,16 @@
-"""Every write, from the request to the log. There is one path, and these files are its steps:
+"""Every write, from the request to the log. There is one path, and these modules are its steps:
 
-1. ``requests``: a message becomes requests, each authorized.
-2. ``table``: the verb, kind and subresource of a request name an ``Action``.
-3. ``write``: the record that holds the state of one write through all later steps.
-4. ``queue``: the order of writes, and what is done together.
-5. ``cache``: a write that equals an earlier one, except for name, uid or address, reuses its result
-   (``cache_keys``, ``pieces``).
-6. ``stages`` (with the conditions in ``plan``): all other writes pass admission, preparation and validation.
+1. ``dispatcher`` splits a message into requests, and authorizes each.
+2. ``actions`` finds the ``WriteAction`` for the verb, kind and subresource of a request.
+3. ``write`` has the record that holds the state of one write through all later steps.
+4. ``queue`` orders the writes, and groups them into batches.
+5. ``template_cache``: a write that equals an earlier one, except for name, uid or address, reuses its result
+   (``cache_keys``, ``msgpack_template``, ``bodies``).
+6. ``stages`` (with ``plan`` and ``validation``): all other writes pass admission, preparation and validation.
 7. ``create``, ``update``, ``patch``, ``status``, ``delete`` (``delete_options``): what the verbs do to an object.
-8. ``change``: what the store has to do; ``sameness`` detects no-op writes.
-9. ``commit``: one proposal to the store, conflicts and retries.
+8. ``change`` turns the object into a change of the store; ``equality`` detects no-op writes.
+9. ``commit`` sends one proposal to the store, and handles conflicts.
 
-``known`` has the last known values of objects, ``collection`` deletes what a list finds. Plugins are in ``admission``;
-bindings, scales, evictions and other subresources are in ``special``.
+``last_value_cache`` has the last known values of objects, and ``delete_collection`` deletes what a list finds. Plugins
+are in ``admission``; bindings, scales, evictions and other subresources are in ``registry``.
 """

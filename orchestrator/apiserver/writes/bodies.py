@@ -1,5 +1,5 @@
 """Fast functions for the two most frequent request bodies of equal writes. They give the same result as
-``pieces.extract_placeholders`` in a third of the time.
+``msgpack_template.extract_placeholders`` in a third of the time.
 
 The structs here declare the fields that hold per-object strings (``TemplateSpec.texts``); all other fields stay
 unchanged. A body that has other fields, or lacks such a string, is left to ``extract_placeholders``.

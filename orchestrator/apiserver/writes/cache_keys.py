@@ -1,4 +1,5 @@
-"""The records by which ``cache`` recognizes equal writes. A ``Write`` and its ``Plan`` refer to these records."""
+"""The records by which ``template_cache`` recognizes equal writes. A ``Write`` and its ``Plan`` refer to these
+records."""
 
 from __future__ import annotations
 

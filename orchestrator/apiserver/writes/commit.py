@@ -3,7 +3,7 @@
 Nothing else in the API server knows what the store responds: conflicts, retries, the leases of events, and the guard of
 cluster addresses and node ports are here.
 
-**Addresses.** The addresses and ports in use are read from the mirrored Services (``special.allocator``), but Services
+**Addresses.** The addresses and ports in use are read from the mirrored Services (``registry.allocator``), but Services
 that another server has just written may be missing there. So a write that takes an address or a port is committed in
 one transaction with ``SERVICE_RANGES_KEY``, at the revision up to which this server knows all Services. When another
 server was faster the transaction fails, the Services are read again, and the write starts again.

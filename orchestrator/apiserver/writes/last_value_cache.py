@@ -1,7 +1,7 @@
 """The values that this server last read or wrote, so that most writes need no read of the store.
 
 A value here may be out of date: another server may have written the key since, or a lease may have ended. It may
-therefore only be used for a change that is conditional on its revision. The server refuses a write, or answers that
+therefore only be used for a change that is conditional on its revision. The server refuses a write, or reports that
 nothing changes, only after a fresh read (``queue``).
 """
 

@@ -34,8 +34,8 @@ PREPARE_SECONDS = 0.005
 MAX_BATCH_WRITES = 512
 """The maximum number of writes in one proposal. The store writes one proposal to disk while the next is prepared."""
 MAX_BATCHES_IN_FLIGHT = 2
-"""How many batches of one ``Lane`` may be in progress. More would only
-wait at the store, ahead of the batches of the other lane."""
+"""How many batches of one ``Lane`` may be in progress. More would only wait at the store, ahead of the batches of the
+other lane."""
 MAX_COALESCED_UPDATES = 128
 """The most updates of one object that are committed in one proposal."""
 MAX_EXTERNAL_WAITS = 4096

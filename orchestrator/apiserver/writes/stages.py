@@ -3,7 +3,7 @@
 After these stages, ``charge_and_commit`` charges quotas and commits, once for all writes of a turn, and
 ``Write.respond`` calls the auditors. Requests that store nothing (reviews, tokens, evictions, CONNECT) pass only the
 admission stages, by ``WritePipeline.admit_without_storing``. What each kind of write does in the stages ``verb`` and
-``fold`` is in ``table``.
+``fold`` is in ``actions``.
 """
 
 from __future__ import annotations
@@ -223,7 +223,7 @@ class WritePipeline:
         return write.new or {}
 
     async def charge_and_commit(self, writes: list[Write]) -> list[Write]:
-        """Charge quotas for a turn's writes, then commit and answer them. Returns those that must start again."""
+        """Charge quotas for a turn's writes, then commit them and respond. Returns those that must start again."""
         if self._quotas is not None:
             writes = await self._quotas.charge(writes)
         return await self._committer.commit(writes) if writes else []

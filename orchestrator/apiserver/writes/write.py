@@ -76,14 +76,14 @@ class Plan(msgspec.Struct, frozen=True, eq=False):
     steps: tuple[tuple[WaitCondition | None, StageFunction], ...]
     """The stages before quota and commit, in order: each stage's wait condition (None: never waits) and function."""
     alike: TemplateSpec | None
-    """The fields in which equal writes differ (``cache.TEMPLATE_SPECS``); None if results are not reused."""
+    """The fields in which equal writes differ (``template_cache.TEMPLATE_SPECS``); None if results are not reused."""
     own: tuple[PathStep, ...]
     """The paths in ``alike.texts``, compiled for ``extract_placeholders``."""
     kept: tuple[PathStep, ...]
     """The paths in ``alike.kept``, compiled for ``extract_placeholders``."""
     auditors: tuple[Auditor, ...]
     mirrored: bool
-    """Whether the server keeps decoded copies of the kind (``Mirror``)."""
+    """Whether the server keeps decoded copies of the kind (``ObjectMirror``)."""
     follows: bool
     """Whether a write may be made from the result of another one that is committed with it."""
 

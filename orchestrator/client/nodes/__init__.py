@@ -1,0 +1,10 @@
+"""The protocols of nodes, which kubelets share with the API server, the network and the command line.
+
+| in reading order | |
+|---|---|
+| ``sessions``, ``frames`` | logs, exec, attach and port-forward: as messages, and over a WebSocket |
+| ``usage`` | the resource usage that a kubelet measures |
+| ``images`` | the images of a node |
+| ``isolation`` | a kubelet's request to the network before it starts the containers of a pod |
+| ``joining`` | the names and formats with which a machine joins a cluster |
+"""

@@ -1,6 +1,6 @@
-"""The sessions of ``client.node`` over a WebSocket, between the API server and a kubelet on another machine. Pure.
+"""The sessions of ``nodes.sessions`` over a WebSocket, between the API server and a kubelet on another machine. Pure.
 
-The API server sends ``Begin``. The kubelet answers with ``Begun``, or with ``Declined``, which ends the session. After
+The API server sends ``Begin``. The kubelet replies with ``Begun``, or with ``Declined``, which ends the session. After
 ``Begun``, each binary message has one byte for the channel followed by data; text messages carry all other frames.
 """
 

@@ -1,4 +1,4 @@
-"""What controllers are built from, and the controllers that serve all kinds.
+"""The base classes and helpers from which controllers are built.
 
 | module | contents |
 |---|---|
@@ -11,9 +11,4 @@
 | ``ownership`` | owner references, adoption and release |
 | ``pods`` | information about pods |
 | ``standalone`` | runs controllers in a process without the daemon, and finds installed ones |
-| ``garbage`` | controller: deletes objects whose owners are gone |
-| ``crd`` | controller: establishes CustomResourceDefinitions and deletes their objects |
-| ``storage_migration`` | controller: stores all objects of a resource in its storage version |
-| ``api_services`` | controller: keeps an APIService for each group version that is served |
-| ``policy_types`` | controller: checks the expressions of admission policies against the types of the objects |
 """

@@ -1,7 +1,9 @@
-"""Controllers of the addresses behind each Service: ``endpointslice`` and, for the older API, ``endpoints``.
-``endpointslice_mirror`` copies Endpoints that users write for Services without selector into slices.
+"""Controllers of Services and their addresses.
 
-``service_ranges`` and ``ip_addresses`` keep the objects of the ranges and addresses that Services have.
-
-``membership`` (pure) selects the pods of a Service for both.
+- ``endpointslice`` and, for the older API, ``endpoints`` list the pods behind each Service. ``membership`` (pure)
+  selects these pods for both.
+- ``endpointslice_mirror`` copies the Endpoints that users write for Services without a selector into slices.
+- ``service_ranges`` and ``ip_addresses`` maintain the ServiceCIDR and IPAddress objects.
+- ``load_balancer`` gives Services of type LoadBalancer an address.
+- ``network_policy`` reports NetworkPolicies that nothing enforces.
 """

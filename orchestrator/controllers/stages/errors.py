@@ -1,4 +1,4 @@
-"""The error of the package."""
+"""The error for a Stage that is invalid or cannot be evaluated."""
 
 from __future__ import annotations
 

@@ -6,7 +6,7 @@
 | ReplicaSet, ReplicationController | ``replicaset``, ``replicationcontroller`` |
 | StatefulSet | ``statefulset``; ``statefulset_{plan,pod,status}`` (pure) |
 | DaemonSet | ``daemonset``; ``daemonset_{plan,pod}`` (pure) |
-| HorizontalPodAutoscaler | ``autoscaler``; ``autoscaler_{metrics,behavior,target}`` |
+| HorizontalPodAutoscaler | ``autoscaler``; ``autoscaler_{metrics,sources,behavior,target}`` |
 | PodDisruptionBudget | ``disruption`` |
 
 Shared: ``template`` (pods from a pod template), ``victims`` (which pods a scale-down deletes), ``controller_revisions``

@@ -36,7 +36,7 @@ SOURCE_FIELDS = {"Pods": "pods", "Object": "object", "External": "external"}
 MAX_REPLICAS = 2**31 - 1
 
 ReadMetrics = Callable[[Place, Mapping[str, str]], Awaitable[Object]]
-"""Returns the document of an aggregated API at a path, asked with a query. Raises ``StatusError``."""
+"""Returns the document of an aggregated API for a path and a query. Raises ``StatusError``."""
 
 
 class MetricReading(msgspec.Struct, frozen=True):
@@ -100,7 +100,7 @@ async def _read_metric(
         ) from status_error
     except (KeyError, TypeError, ValueError, AttributeError) as error:
         raise _build_metric_error(
-            metric, f"unable to read the answer of {_get_api_name(kind)} metrics API: {error!r}"
+            metric, f"unable to read the response of {_get_api_name(kind)} metrics API: {error!r}"
         ) from error
     return MetricReading({"": sum(values)})
 

@@ -1,4 +1,4 @@
-"""The template history of StatefulSets and DaemonSets, kept as ControllerRevisions. Pure.
+"""The template history of StatefulSets and DaemonSets, stored as ControllerRevisions. Pure.
 
 The data of a revision is a strategic merge patch that restores the template. Equal templates share one revision: after
 a rollback it gets the highest number again.

@@ -1,4 +1,4 @@
-"""The revision history of a Deployment, kept in its ReplicaSets: template hashes and annotations. Pure."""
+"""The revision history of a Deployment, stored in its ReplicaSets: template hashes and annotations. Pure."""
 
 from __future__ import annotations
 

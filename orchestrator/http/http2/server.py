@@ -33,9 +33,10 @@ RequestHandler = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
 HTTP2 = HttpVersion(2, 0)
 MAX_STREAM_ID = 2**31 - 1
 DRAIN_PING = b"leaving."
-"""The content of the PING whose answer shows that the client has seen a GOAWAY."""
+"""The content of the PING whose acknowledgement shows that the client has seen a GOAWAY."""
 DRAIN_PING_SECONDS = 5.0
-"""How long to wait for the answer to the ``DRAIN_PING`` PING. Some clients read nothing while they have no request."""
+"""How long to wait for the acknowledgement of the ``DRAIN_PING`` PING. Some clients read nothing while they have no
+request."""
 MAX_TASKS = 2 * MAX_STREAMS
 """The maximum number of running handlers per connection, including those whose requests the client has cancelled."""
 _match_target = re.compile(r"/[!-~\x80-\U0010ffff]*|\*").fullmatch

@@ -22,7 +22,7 @@ MAX_POD_DEVICES = 256
 
 
 class AllocationError(Exception):
-    """A claim or a class is at fault, such as by a selector that fails. The pod is not placed on any node."""
+    """A claim or a class is invalid, for example because a selector fails. The pod is not placed on any node."""
 
 
 class StepLimitExceeded(Exception):
@@ -60,8 +60,8 @@ class DeviceSearch:
         self._steps_remaining = 0
 
     def run(self, steps: int) -> list[DevicePick] | None:
-        """The devices for all claims; None if there are none. Raises AllocationError, and TooLong after ``steps``
-        attempts to take a device."""
+        """The devices for all claims; None if there are none. Raises AllocationError, and StepLimitExceeded after
+        ``steps`` attempts to take a device."""
         self._steps_remaining = steps
         min_devices = sum(self._prepare_claim(index) for index in range(len(self._claims)))
         if min_devices > MAX_POD_DEVICES or len(self._requests) > MAX_POD_DEVICES:

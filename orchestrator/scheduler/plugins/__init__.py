@@ -1,4 +1,4 @@
-"""The plugins of the default profile, one file each; ``profiles.py`` puts them in kube-scheduler's order.
+"""The plugins of the default profile, one module each. ``profiles.plugin_points`` lists them in kube-scheduler's order.
 
-``spread_constraints``, ``build_soft_groups`` and ``build_hard_groups`` are parts of ``topology_spread``.
+``spread_constraints``, ``spread_groups`` and ``hard_groups`` are parts of ``topology_spread``.
 """

@@ -36,7 +36,7 @@ class VolumeBinding(Filter):
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
         claims = nodes.snapshot.volumes.pod_claims(shape)
-        assert isinstance(claims, PodClaims), "a pod whose claims are not ready was refused before its nodes are asked"
+        assert isinstance(claims, PodClaims), "a pod whose claims are not ready is rejected before nodes are filtered"
         unreachable, lost = _check_bound_claims(claims.bound, nodes)
         bindable = _find_bindable_nodes(claims.delayed, nodes, _find_provisionable_nodes)
         blocks = [

@@ -32,6 +32,6 @@ async def test_a_service_outside_knows_tokens(tmp_path: Path) -> None:
             assert len(program.asked) == 1, "the answer is kept"
             assert (await review(api, "bad"))["error"] == "who is that?"
             program.answers["/authenticate"] = lambda _: {"status": {"authenticated": "yes"}}
-            assert "the answer is wrong" in (await review(api, "odd"))["error"]
+            assert "the response is invalid" in (await review(api, "odd"))["error"]
             program.answers.clear()
             assert "the server answered 404" in (await review(api, "worse"))["error"]

@@ -9,6 +9,6 @@
 | ``conditions`` | match conditions |
 | ``request`` | the description of a request: an ``AdmissionRequest`` without its objects |
 | ``views`` | the objects of a request in the version that a rule names; objects after a patch |
-| ``access`` | answers the access checks of CEL expressions |
+| ``access`` | evaluates the access checks of CEL expressions |
 | ``reinvocation`` | which webhooks and policies have to run a second time |
 """

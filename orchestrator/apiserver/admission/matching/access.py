@@ -1,4 +1,4 @@
-"""Answers the access checks of CEL expressions (``authorizer``)."""
+"""Evaluates the access checks of CEL expressions (``authorizer``)."""
 
 from __future__ import annotations
 

@@ -7,7 +7,7 @@
 2. ``selection``: of these, the ones whose selectors select the write, each with its ``parameters``.
 3. ``mutating`` and ``validating``: evaluate the expressions, and change or refuse the request.
 
-``expressions`` has what they evaluate, and ``denials`` the errors.
+``expressions`` has what they evaluate, ``merging`` applies an ``ApplyConfiguration``, and ``denials`` has the errors.
 
 Source: ``staging/src/k8s.io/apiserver/pkg/admission/plugin/policy`` in kubernetes/kubernetes.
 """

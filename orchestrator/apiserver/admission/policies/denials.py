@@ -1,4 +1,4 @@
-"""The errors for requests that a policy refuses, with Kubernetes' texts, on which clients and tests rely. Pure."""
+"""The errors for requests that a policy refuses, with Kubernetes' messages, on which clients and tests rely. Pure."""
 
 from __future__ import annotations
 

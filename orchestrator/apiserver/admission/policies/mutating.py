@@ -43,7 +43,7 @@ class MutatingPolicyPlugin:
             invoked.detect_changes(write.new)
         denials: list[Denial] = []
         for invocation in self._selection.iter_invocations(MUTATING, write):
-            write.seen = None  # ``writes.cache`` must not give this result to equal writes
+            write.seen = None  # ``writes.template_cache`` must not give this result to equal writes
             if invocation.problem:
                 denials.append(Denial(invocation, invocation.problem))
                 continue

@@ -50,7 +50,7 @@ class ValidatingPolicyPlugin:
         """Evaluate all validating policies for a write, then raise the first denial."""
         outcome = ValidationOutcome()
         for invocation in self._selection.iter_invocations(VALIDATING, write):
-            write.seen = None  # ``writes.cache`` must not give this result to equal writes
+            write.seen = None  # ``writes.template_cache`` must not give this result to equal writes
             if not invocation.problem:
                 self._evaluate_policy(write, invocation, outcome)
             elif not invocation.policy.ignores_failure:

@@ -7,7 +7,7 @@
    in its queue.
 3. ``mutating`` and ``validating``: in which order webhooks are called, and what their responses change.
 4. ``calling``: one call. ``review`` makes the AdmissionReview and reads the response, ``client`` sends it, to one of
-the ``endpoints`` if the webhook is a Service. ``denials`` has the errors.
+   the ``endpoints`` if the webhook is a Service. ``denials`` has the errors.
 
 What webhooks and policies have in common is in ``admission.matching``.
 

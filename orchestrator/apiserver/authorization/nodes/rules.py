@@ -27,7 +27,7 @@ ResourceAuthorizer = Callable[[NodeRelations, str, RequestAttributes], Decision]
 
 
 def authorize_node_request(relations: NodeRelations, node: str, attributes: RequestAttributes) -> Decision:
-    """Whether ``node`` may do what is asked for."""
+    """Whether ``node`` may send the request."""
     authorize = None if attributes.path else AUTHORIZERS.get((attributes.group, attributes.resource))
     if authorize is not None:
         return authorize(relations, node, attributes)

@@ -1,0 +1,10 @@
+"""The formats of HTTP bodies. Inside the server, objects are MessagePack.
+
+| in the order of a request | |
+|---|---|
+| ``negotiation`` | parses ``Content-Type`` and ``Accept`` |
+| ``bodies`` | converts request bodies from JSON, YAML or protobuf |
+| ``responses`` | encodes a response in the requested format |
+| ``tables``, ``protobuf`` | responses as ``Table`` or ``PartialObjectMetadata``; responses in protobuf |
+| ``json_cache``, ``list_cache`` | cache the JSON of objects and of long lists |
+"""
