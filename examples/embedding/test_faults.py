@@ -27,6 +27,8 @@ async def test_failed_pulls_are_retried(cluster):
 async def test_the_site_survives_random_faults(cluster, seed):
     await cluster.apply("web.yaml")
     await cluster.wait("deployment/web", "Available")
-    for line in await cluster.faults.suffer(Plan(seed, kinds=("kill", "power_off", "partition", "drop"), seconds=120)):
+    for line in await cluster.faults.run_plan(
+        Plan(seed, kinds=("kill", "power_off", "partition", "drop"), seconds=120)
+    ):
         print(line)  # 17.302 s  power off node-2
     await cluster.wait("deployment/web", "Available", timeout=900)

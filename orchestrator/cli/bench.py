@@ -38,7 +38,9 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--services", type=int, help="number of Services in the services scenario")
     parser.add_argument("--share", type=float, help="fraction of the nodes that fail in the failure scenario")
     parser.add_argument(
-        "--place", metavar="PART=PROCESS,...", help="run components in worker processes, as door=edge (see `podium up`)"
+        "--place",
+        metavar="PART=PROCESS,...",
+        help="run components in worker processes, as http-server=edge (see `podium up`)",
     )
     parser.add_argument("--json", type=Path, help="also write the metrics to this file")
     parser.add_argument(

@@ -79,7 +79,7 @@ class DefinitionSummary(msgspec.Struct, frozen=True):
 
 def get_definition_summary(view: View) -> DefinitionSummary:
     """The summary of the CustomResourceDefinition in ``view``, decoded once for each view."""
-    return view.facts(_decode_definition)
+    return view.memoize(_decode_definition)
 
 
 def _decode_definition(view: View) -> DefinitionSummary:

@@ -69,13 +69,15 @@ class Informers:
             await informer.ask(WaitForSync(), timeout=timeout_seconds)
         return cache
 
-    def hasten(self, kind: Kind) -> None:
+    def request_progress(self, kind: Kind) -> None:
         """Make the cache of ``kind`` catch up with the server's revision now, even if no object of the kind changes."""
         feed = self._entries.get(kind)
         if feed is not None and feed.informer is not None:
             feed.informer.tell_nowait(RequestProgress())
 
-    def knows(self, ref: Ref[Enqueue]) -> bool:
+    hasten = request_progress  # The name in earlier releases.
+
+    def is_subscribed(self, ref: Ref[Enqueue]) -> bool:
         """Whether ``ref`` has a subscription. An actor that finds one while it starts has been restarted."""
         return ref.path in self._subscribers
 

@@ -165,7 +165,7 @@ class View:
         self.parts = parts
         """The decoder of the ``status`` and ``rest`` parts. All views of a cache share it."""
         self._memoized: tuple[Any, Any, Any] | None = None
-        # The results that ``facts`` has cached, as a linked list of (function, result, earlier entries).
+        # The results that ``memoize`` has cached, as a linked list of (function, result, earlier entries).
 
     @property
     def name(self) -> str:
@@ -219,7 +219,7 @@ class View:
         """The whole object as a new dict, which the caller may modify."""
         return self.encoded.decode()
 
-    def facts(self, derive: Callable[[View], T]) -> T:
+    def memoize(self, derive: Callable[[View], T]) -> T:
         """The result of ``derive`` for this view, computed once. ``derive`` must be a pure, module-level function."""
         entry = self._memoized
         while entry is not None:

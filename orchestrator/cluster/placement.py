@@ -24,6 +24,8 @@ def format_controller_part(name: str) -> str:
 CONTROLLERS_BY_PART = {format_controller_part(entry.name): entry for entry in CONTROLLERS}
 CONTROLLER_PARTS = tuple(CONTROLLERS_BY_PART)
 PARTS = ("scheduler", *CONTROLLER_PARTS, "kubelets", "proxy", "dns", "ingress", "door")
+PART_SPELLINGS = {"door": "http-server"}
+"""The documented spelling in ``--place`` of each component whose actor has another name. Both are accepted."""
 GROUPS = {"controllers": CONTROLLER_PARTS, "all": PARTS}
 """Names that each stand for a group of components in ``--place``."""
 
@@ -35,14 +37,15 @@ def parse_placement(text: str) -> dict[str, str]:
 
 def validate_placement(placed: Mapping[str, str]) -> dict[str, str]:
     """The process of each component, with groups expanded. Raises ConfigError for an unknown component."""
+    parts_by_spelling = {PART_SPELLINGS.get(part, part): part for part in PARTS}
     process_by_part: dict[str, str] = {}
     for part in sorted(placed, key=lambda name: name not in GROUPS):  # a component's own entry overrides its group's
         process = placed[part]
-        if part not in PARTS and part not in GROUPS:
-            raise ConfigError("place", f"expected one of {', '.join([*GROUPS, *PARTS])}, found {part!r}")
+        if part not in (*PARTS, *parts_by_spelling, *GROUPS):
+            raise ConfigError("place", f"expected one of {', '.join([*GROUPS, *parts_by_spelling])}, found {part!r}")
         if not process.replace("-", "").isalnum() or process == "podium":
             raise ConfigError("place", f"expected the name of a worker process for {part}, found {process!r}")
-        process_by_part.update(dict.fromkeys(GROUPS.get(part, (part,)), process))
+        process_by_part.update(dict.fromkeys(GROUPS.get(part, (parts_by_spelling.get(part, part),)), process))
     if len(list_worker_processes(process_by_part.values())) > MAX_WORKERS:
         raise ConfigError("place", f"expected at most {MAX_WORKERS} worker processes")
     return process_by_part

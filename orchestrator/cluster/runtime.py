@@ -145,7 +145,7 @@ class ClusterRuntime:
             certificate=self.pki.ca_certificate if self.pki else "",
             authority=self.pki.authority if self.pki else None,
             tls=self.pki.tls if self.pki else None,
-            make_http_server=self.make_door,
+            make_http_server=self.make_http_server,
             front_proxy=self.pki.front_proxy if self.pki else None,
         )
         self.network, self.node_factory = self.components.network, self.components.nodes
@@ -419,8 +419,19 @@ class ClusterRuntime:
 
     # Components and their specifications
 
-    def make_door(self, *args: Any, **options: Any) -> HttpServer:
+    def make_http_server(self, *args: Any, **options: Any) -> HttpServer:
         return HttpServer(*args, **options)
+
+    make_door = make_http_server  # The name in earlier releases.
+
+    def __init_subclass__(cls, **options: Any) -> None:
+        """Let a subclass override a renamed member under either of its names."""
+        super().__init_subclass__(**options)
+        for name, alias in (("make_http_server", "make_door"), ("http_server_type", "door_type")):
+            if name in vars(cls):
+                setattr(cls, alias, vars(cls)[name])
+            elif alias in vars(cls):
+                setattr(cls, name, vars(cls)[alias])
 
     def _build_component_spec(self, part: str, name: str) -> ChildSpec:
         """A component, or the actor that represents it here while it runs in a worker process."""

@@ -137,8 +137,10 @@ class BlockingCluster:
     def kubeconfig(self, *, namespace: str = "") -> str:
         return self.cluster.kubeconfig(namespace=namespace)
 
-    def asked(self, who: str = "*", *, verb: str = "*", path: str = "*") -> builtins.list[LoggedRequest]:
-        return self.cluster.asked(who, verb=verb, path=path)
+    def list_requests(self, who: str = "*", *, verb: str = "*", path: str = "*") -> builtins.list[LoggedRequest]:
+        return self.cluster.list_requests(who, verb=verb, path=path)
+
+    asked = list_requests  # The name in earlier releases.
 
     def beside(self, program: Coroutine[Any, Any, Any], **options: Any) -> Guest:
         return self.call(self.cluster.beside(program, **options))
@@ -178,7 +180,8 @@ class BlockingCluster:
     slow_disk = make_blocking(Faults.slow_disk)
     fail_pull = make_blocking(Faults.fail_pull)
     clock_skew = make_blocking(Faults.clock_skew)
-    suffer = make_blocking(Faults.suffer)
+    run_plan = make_blocking(Faults.run_plan)
+    suffer = run_plan  # The name in earlier releases.
     heal = make_blocking(Faults.heal)
 
 
@@ -189,7 +192,8 @@ class BlockingFaults:
         self.call = cluster.call
         self.injecting = faults
         self.off = faults.off
-        self.suffered = faults.suffered
+        self.history = faults.history
+        self.suffered = self.history  # The name in earlier releases.
         self.counts = faults.counts
 
     do = make_blocking(Faults.do)
@@ -206,7 +210,8 @@ class BlockingFaults:
     slow_disk = make_blocking(Faults.slow_disk)
     fail_pull = make_blocking(Faults.fail_pull)
     clock_skew = make_blocking(Faults.clock_skew)
-    suffer = make_blocking(Faults.suffer)
+    run_plan = make_blocking(Faults.run_plan)
+    suffer = run_plan  # The name in earlier releases.
     heal = make_blocking(Faults.heal)
 
 

@@ -26,16 +26,16 @@ class DaemonServer(EmbeddedServer):
             return await call_next(exchange)
         return await super().intercept_request(call_next, exchange)
 
-    async def ask(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
+    async def call_api_server(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
         if self._links.is_healthy:
-            return await HttpServer.ask(self, request, call, seconds)
-        return await super().ask(request, call, seconds)
+            return await HttpServer.call_api_server(self, request, call, seconds)
+        return await super().call_api_server(request, call, seconds)
 
 
 class FaultyDaemon(FaultyCluster):
     """A daemon's cluster with fault injection. It runs in real time."""
 
-    door_type = DaemonServer
+    http_server_type = DaemonServer
     virtual = False
 
     @cached_property
@@ -45,8 +45,8 @@ class FaultyDaemon(FaultyCluster):
     async def advance(self, seconds: float = 0.0) -> None:
         raise TimeIsReal("advance()")
 
-    def make_door(self, *args: Any, **options: Any) -> EmbeddedServer:
+    def make_http_server(self, *args: Any, **options: Any) -> EmbeddedServer:
         self.usable.set()
-        server = super().make_door(*args, **options)
+        server = super().make_http_server(*args, **options)
         server.switches = ClusterControlRoutes(self)
         return server

@@ -14,7 +14,7 @@ class Kill(Ask[bool], wire_name="orchestrator.embedding.faults.Kill"):
     path: str
 
 
-class Falter(Ask[bool], wire_name="orchestrator.embedding.faults.Falter"):
+class FailStarts(Ask[bool], wire_name="orchestrator.embedding.faults.Falter"):
     """Kills an informer or a kubelet like ``Kill``, and lets its next ``times`` starts fail."""
 
     path: str
@@ -154,7 +154,7 @@ class Compact(Ask[bool], wire_name="orchestrator.embedding.faults.Compact"):
     """Compact the whole history, so that a watch from an earlier revision has to list again."""
 
 
-class Ambush(Ask[bool], wire_name="orchestrator.embedding.faults.Ambush"):
+class CrashAfterWrite(Ask[bool], wire_name="orchestrator.embedding.faults.Ambush"):
     """Kill the actor at ``path``, which writes as ``user``, when its next write is applied but not yet answered."""
 
     path: str
@@ -165,9 +165,13 @@ class Heal(Ask[bool], wire_name="orchestrator.embedding.faults.Heal"):
     """End all faults of links, disk, clocks and registry. Machines without power stay off."""
 
 
+# The names in earlier releases.
+Ambush = CrashAfterWrite
+Falter = FailStarts
+
 Fault = (
     Kill
-    | Falter
+    | FailStarts
     | PowerOff
     | PowerOn
     | Partition
@@ -180,7 +184,7 @@ Fault = (
     | Lag
     | CutWatches
     | Compact
-    | Ambush
+    | CrashAfterWrite
     | SlowDisk
     | FailPull
     | ClockSkew
@@ -215,7 +219,7 @@ def describe(fault: Fault) -> str:
     match fault:
         case Kill(path=path):
             return f"kill {path}"
-        case Falter(path=path, times=times):
+        case FailStarts(path=path, times=times):
             return f"kill {path}, whose next {times} starts fail"
         case PowerOff(node=node):
             return f"power off {node}"
@@ -245,7 +249,7 @@ def describe(fault: Fault) -> str:
             return f"the watches of {resource} by {who} end{' silently' if silent else ''}"
         case Compact():
             return "compact the history"
-        case Ambush(path=path):
+        case CrashAfterWrite(path=path):
             return f"kill {path} when its next write is done"
         case Delay(seconds=seconds):
             return f"delay {_describe_affected_requests(fault)} by up to {seconds:g} s"

@@ -122,7 +122,7 @@ class EmbeddedServer(HttpServer):
         self.pace: TimePacer | None = None
         """Records each request, if clients set the pace of virtual time."""
         self._in_flight = 0
-        self.asked = request_log
+        self._request_log = request_log
         self._start_time = start_time
 
     @property
@@ -193,7 +193,7 @@ class EmbeddedServer(HttpServer):
             if pause_time:
                 self.rest(REACTION_SECONDS)
             if call.requests[0].verb != Verb.WATCH or code >= 400:
-                self.asked.add(at, call, code, DECODED_REQUEST.get())
+                self._request_log.add(at, call, code, DECODED_REQUEST.get())
 
     async def _serve_with_faults(self, call: ClientCall, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
         """Answer a request with the faults that are in force."""
@@ -231,15 +231,15 @@ class EmbeddedServer(HttpServer):
             self.pace.reset_waits(pause=request.path == ADVANCE_PATH)
         return web.json_response(answer)
 
-    async def ask(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
+    async def call_api_server(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
         DECODED_REQUEST.set(call.request)
         clock = None if IS_GUEST_REQUEST.get() else LoopClock()
         return await self._links.call_with_faults(
             describe_call(request, call.identity, clock),
-            lambda: super(EmbeddedServer, self).ask(request, call, seconds),
+            lambda: super(EmbeddedServer, self).call_api_server(request, call, seconds),
         )
 
-    def sink(self, resource: Resource) -> Callable[[asyncio.Queue[Any]], Actor]:
+    def get_sink_factory(self, resource: Resource) -> Callable[[asyncio.Queue[Any]], Actor]:
         links, kind = self._links, resource.plural
         on_events = (lambda: None) if IS_GUEST_REQUEST.get() else (lambda: self.rest(REACTION_SECONDS))
         return lambda frames: EventSink(WatchSink(frames), lambda: links.draw_watch_lag(kind), on_events)
@@ -252,7 +252,7 @@ class EmbeddedServer(HttpServer):
         serving = asyncio.create_task(call_next(exchange), name=f"watch of {call.user}")
         watch = HttpWatch(call, exchange.request, serving)
         self._links.register_watch(watch)
-        self.asked.add(self.context.clock.monotonic() - self._start_time, call, 200, None)
+        self._request_log.add(self.context.clock.monotonic() - self._start_time, call, 200, None)
         try:
             return await serving
         except asyncio.CancelledError:

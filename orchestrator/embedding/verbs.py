@@ -80,8 +80,8 @@ class ClusterVerbs(FaultyCluster):
         """Makes parts of this cluster fail, and repairs them."""
         return Faults(self, self._let_time_pass)
 
-    def make_door(self, *args: Any, **options: Any) -> EmbeddedServer:
-        server = super().make_door(*args, **options)
+    def make_http_server(self, *args: Any, **options: Any) -> EmbeddedServer:
+        server = super().make_http_server(*args, **options)
         server.switches = ClusterControlRoutes(self)
         return server
 
@@ -201,7 +201,7 @@ class ClusterVerbs(FaultyCluster):
         clock, is_met = self.system.clock, goal_predicate(goal)
         start_time = clock.monotonic()
         deadline = start_time + timeout
-        extension = WaitExtension(self.door, timeout)
+        extension = WaitExtension(self.http_server, timeout)
         first_pause = POLL_SECONDS if self.virtual else FIRST_POLL_SECONDS
         with self._let_time_pass():
             while True:
@@ -235,9 +235,11 @@ class ClusterVerbs(FaultyCluster):
             raise NotServed
         return set_kubeconfig_namespace(self.pki.kubeconfig, namespace or self.namespace)
 
-    def asked(self, who: str = "*", *, verb: str = "*", path: str = "*") -> builtins.list[LoggedRequest]:
+    def list_requests(self, who: str = "*", *, verb: str = "*", path: str = "*") -> builtins.list[LoggedRequest]:
         """The latest requests of HTTPS clients, oldest first. The patterns match as they do for faults."""
-        return list(self.asked_log.find(who, verb, path))
+        return list(self.request_log.find(who, verb, path))
+
+    asked = list_requests  # The name in earlier releases.
 
     async def beside(self, program: Coroutine[Any, Any, Any], *, end: Callable[[], object] | None = None) -> Guest:
         """Run ``program`` beside the cluster, on an event loop of its own that uses the cluster's clock.
@@ -331,7 +333,8 @@ class ClusterVerbs(FaultyCluster):
     slow_disk = delegate_to_faults(Faults.slow_disk)
     fail_pull = delegate_to_faults(Faults.fail_pull)
     clock_skew = delegate_to_faults(Faults.clock_skew)
-    suffer = delegate_to_faults(Faults.suffer)
+    run_plan = delegate_to_faults(Faults.run_plan)
+    suffer = run_plan  # The name in earlier releases.
     heal = delegate_to_faults(Faults.heal)
 
 

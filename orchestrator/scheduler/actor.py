@@ -196,7 +196,7 @@ class Scheduler(Actor):
         """Whether some changed pod has no node. Before the first such pod, no engine is needed."""
         pods = self._caches[PODS.label]
         views = (pods.get_key(key) for key in self._changed_keys[PODS.label])
-        return any(view is not None and not view.facts(read_pod_info).node for view in views)
+        return any(view is not None and not view.memoize(read_pod_info).node for view in views)
 
     def _make_engine(self) -> SchedulingEngine:
         """Imports numpy, which blocks the event loop once. In a thread, its timing would make simulations
@@ -233,7 +233,7 @@ class Scheduler(Actor):
                 view = cache.get_key(key)
                 match kind.label:
                     case "pods":
-                        engine.update_pod(key, view.facts(read_pod_info) if view is not None else None, now)
+                        engine.update_pod(key, view.memoize(read_pod_info) if view is not None else None, now)
                     case "nodes":
                         engine.update_node(key, node_info_from_view(view) if view is not None else None, now)
                     case "services":

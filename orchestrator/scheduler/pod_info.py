@@ -78,7 +78,7 @@ class PodInfo(msgspec.Struct, frozen=True, gc=False):
 
 
 def read_pod_info(view: View) -> PodInfo:
-    """Decodes the fields that the scheduler reads. Call it through ``View.facts``, which caches the result per
+    """Decodes the fields that the scheduler reads. Call it through ``View.memoize``, which caches the result per
     revision."""
     meta, status, spec = view.meta, _read_status(view), _decode_body(view.encoded.rest).spec
     return PodInfo(

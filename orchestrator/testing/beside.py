@@ -26,7 +26,7 @@ STOP_SECONDS = 10.0
 """How long a command may take to end before it is killed."""
 
 
-class Beside:
+class BackgroundRunner:
     """Runs the program under test beside the cluster.
 
     ``beside.kopf("operator.py")`` runs an operator in the cluster's time, ``beside.command("./manager")`` any program,

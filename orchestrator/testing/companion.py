@@ -49,7 +49,7 @@ class BackgroundCluster:
 
     def report(self) -> list[tuple[str, str]]:
         """The cluster's state as pairs of title and text; empty if no client has used the cluster."""
-        server = self._cluster.cluster.door if self._cluster else None
+        server = self._cluster.cluster.http_server if self._cluster else None
         if self._cluster is None or server is None or not server.requests:
             return []
         from orchestrator.testing.failure import build_overview

@@ -33,7 +33,7 @@ async def build_overview(cluster: Cluster) -> list[tuple[str, str]]:
         ("cluster", await _format_summary(cluster)),
         ("pods that are not ready", await _format_unready_pods(cluster)),
         ("logs of failed containers", "\n".join([line async for line in _iter_failed_container_logs(cluster)])),
-        ("faults", "\n".join(cluster.suffered)),
+        ("faults", "\n".join(cluster.fault_history)),
         ("requests that failed", "\n".join(_list_failed_requests(cluster))),
         ("events", await _format_events(cluster)),
     ]
@@ -98,7 +98,9 @@ async def _iter_failed_container_logs(cluster: Cluster) -> AsyncIterator[str]:
 
 def _list_failed_requests(cluster: Cluster) -> list[str]:
     """The latest requests of clients over HTTPS that were refused or got no response."""
-    return [request.line() for request in cluster.asked() if request.code >= 400 or not request.code][-MAX_REQUESTS:]
+    return [request.line() for request in cluster.list_requests() if request.code >= 400 or not request.code][
+        -MAX_REQUESTS:
+    ]
 
 
 async def _format_events(cluster: Cluster) -> str:

@@ -23,11 +23,11 @@ async def let_time_pass(cluster: Cluster) -> None:
     assert isinstance(clock, VirtualClock), "real time needs no help"
     while True:
         before = time.monotonic()
-        if cluster.door is not None:
-            cluster.door.pace = pace  # A server that was restarted is a new object.
+        if cluster.http_server is not None:
+            cluster.http_server.pace = pace  # A server that was restarted is a new object.
         await asyncio.sleep(PAUSE_SECONDS)
-        if cluster.door is not None:
-            await _advance_clock(clock, cluster.door, pace, time.monotonic() - before)
+        if cluster.http_server is not None:
+            await _advance_clock(clock, cluster.http_server, pace, time.monotonic() - before)
 
 
 async def _advance_clock(clock: VirtualClock, server: EmbeddedServer, pace: TimePacer, real_seconds: float) -> None:

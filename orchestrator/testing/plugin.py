@@ -368,11 +368,11 @@ def beside(
     request: pytest.FixtureRequest, cluster: Any, kubeconfig: Path, monkeypatch: pytest.MonkeyPatch
 ) -> Iterator[Any]:
     """Runs the program under test: ``beside.kopf("operator.py")`` or ``beside.command("./manager")``."""
-    from orchestrator.testing.beside import Beside, make_task_runner
+    from orchestrator.testing.beside import BackgroundRunner, make_task_runner
 
     if get_setup(request.node).shared:
         raise pytest.UsageError(f"{request.node.nodeid}: a program beside a shared cluster would outlive the test")
     monkeypatch.setenv("KUBECONFIG", str(kubeconfig))
-    programs = Beside(make_task_runner(cluster), request.path.parent)
+    programs = BackgroundRunner(make_task_runner(cluster), request.path.parent)
     yield programs
     programs.end()

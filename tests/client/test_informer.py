@@ -139,7 +139,7 @@ async def test_a_silent_watch_is_opened_again(hastened: bool) -> None:
         for _ in range(round(2 * SILENCE_SECONDS)):
             await s.settle(1.0)
             if hastened:
-                s.informers.hasten(CONFIGMAPS)
+                s.informers.request_progress(CONFIGMAPS)
         assert cache.get("default", "unseen") is not None
 
 

@@ -53,6 +53,6 @@ async def test_a_hastened_cache_reaches_the_server_though_nothing_of_its_kind_ch
         await cluster.apply(service())
         target = (await cluster.client.list(SERVICES)).revision
         assert cache.revision < target
-        cluster.informers.hasten(NODES)
+        cluster.informers.request_progress(NODES)
         await cluster.pause(0.1)
         assert cache.revision >= target

@@ -18,7 +18,7 @@ from tests.e2e.test_kill import processes
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="cluster addresses need root")]
 
-PLACE = "all=others,kubelets=nodes,door=door"
+PLACE = "all=others,kubelets=nodes,http-server=door"
 PODS = 6
 
 

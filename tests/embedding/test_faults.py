@@ -8,7 +8,7 @@ import pytest
 
 from orchestrator import Cluster
 from orchestrator.client.kinds import PODS
-from orchestrator.embedding.faults import Ambush, Compact, CutWatches, Heal, Lag, Late
+from orchestrator.embedding.faults import Compact, CrashAfterWrite, CutWatches, Heal, Lag, Late
 from tests.embedding.manifests import POD, WEB
 
 
@@ -58,7 +58,7 @@ async def test_a_silently_cut_watch_is_detected(cluster: Cluster) -> None:
 
 async def test_a_controller_that_is_killed_after_a_write_does_not_repeat_it(cluster: Cluster) -> None:
     path = "control-plane/controllers/replicaset"
-    await cluster.do(Ambush(path, "system:serviceaccount:kube-system:replicaset-controller"))
+    await cluster.do(CrashAfterWrite(path, "system:serviceaccount:kube-system:replicaset-controller"))
     await cluster.apply(WEB)
     await cluster.wait("deployment/web", "Available")
     assert cluster.counts["writer killed"] == 1

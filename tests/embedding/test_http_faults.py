@@ -178,12 +178,12 @@ def test_the_requests_of_a_client_are_known(cluster: BlockingCluster, core: clie
     cluster.drop(1.0, "known/*")
     with pytest.raises(HTTPError):
         core.list_node()
-    found = [(one.verb, one.path.rpartition("/")[2], one.code) for one in cluster.asked("known/*")]
+    found = [(one.verb, one.path.rpartition("/")[2], one.code) for one in cluster.list_requests("known/*")]
     assert found == [
         ("create", "configmaps", 201),
         ("patch", "known", 200),
         ("get", "unknown", 404),
         ("list", "nodes", 0),
     ]
-    (written,) = cluster.asked("known/*", verb="patch", path="configmaps")
+    (written,) = cluster.list_requests("known/*", verb="patch", path="configmaps")
     assert written.body == {"data": {"a": "b"}}

@@ -44,7 +44,7 @@ async def test_a_cluster_is_healthy_after_a_plan() -> None:
     async with Cluster(nodes=3, seed=1, tap=tap) as cluster:
         await cluster.apply(WEB)
         await cluster.wait("deployment/web", "Available")
-        told = await cluster.suffer(plan)
+        told = await cluster.run_plan(plan)
         assert len(told) >= 6
         assert all(re.match(r" *\d+\.\d{3} s  \w", line) for line in told), told
         assert told[-1].endswith("heal")
@@ -57,7 +57,7 @@ async def test_a_plan_is_reproducible_on_equal_clusters() -> None:
     async def told() -> list[str]:
         async with Cluster(nodes=3, seed=1) as cluster:
             await cluster.apply(WEB)
-            return await cluster.suffer(Plan(3, kinds=("kill",), seconds=5.0, count=6))
+            return await cluster.run_plan(Plan(3, kinds=("kill",), seconds=5.0, count=6))
 
     first = await told()
     assert sum("kill" in line for line in first) == 6

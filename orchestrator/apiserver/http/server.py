@@ -184,7 +184,7 @@ class HttpServer(Actor):
         """The routing table. The table is also available before the actor starts."""
         public, authenticated, authorized = Access.PUBLIC, Access.AUTHENTICATED, Access.PATH_AUTHORIZED
         serve_document = self._documents.serve_document
-        serve_earlier_state = partial(serve_past, self.resource, partial(authorize_path, serve_document))
+        serve_earlier_state = partial(serve_past, self.serve_resource, partial(authorize_path, serve_document))
         report_handlers = [] if self._report is None else [partial(serve_status_report, self._report)]
         return [
             *self._extra_routes,
@@ -231,9 +231,9 @@ class HttpServer(Actor):
         assert path is not None
         if path.target.group in REPLACEABLE and (response := await forward_if_aggregated(exchange)) is not None:
             return response
-        return await self.resource(exchange, path)
+        return await self.serve_resource(exchange, path)
 
-    async def resource(
+    async def serve_resource(
         self, exchange: Exchange, path: ResourcePath, moment: FoundRevision | None = None
     ) -> web.StreamResponse:
         """Serve a request for a resource. With ``moment``, the resource is read at that earlier revision."""
@@ -268,18 +268,18 @@ class HttpServer(Actor):
         if verb == Verb.WATCH:
             encoder = WatchEventEncoder(resource, view, self._cache, self.context.clock.time)
             audit_id = self._generate_audit_id() if audit_state is None else audit_state.origin.audit_id
-            sink = self.sink(resource)
+            sink = self.get_sink_factory(resource)
             result = await stream_watch(self, self._api, request, message, encoder, self._streams, audit_id, sink)
             return await self._encode_response(result, view, resource) if isinstance(result, Response) else result
         began, seconds = self.context.clock.monotonic(), parse_timeout(request.query.get("timeout", ""))
-        response = await self.ask(request, message, seconds)
+        response = await self.call_api_server(request, message, seconds)
         key = (verb.value, target.group, target.version, target.resource, target.subresource, response.code)
         self._request_metrics.observe(key, self.context.clock.monotonic() - began)
         if deprecated := deprecation_of(resource):
             response = msgspec.structs.replace(response, warnings=(deprecated, *response.warnings))
         return await self._encode_response(response, view, resource, None if moment is None else moment.at, entry)
 
-    async def ask(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
+    async def call_api_server(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
         """Let the API server perform ``call``, the decoded ``request``."""
         response: Response = await self._api.ask(call, seconds)
         return response
@@ -295,7 +295,7 @@ class HttpServer(Actor):
         now = self.context.clock.time() if now is None else now
         return await build_http_response(response, view, resource, self._cache, now, self.context.blocking, entry)
 
-    def sink(self, resource: Resource) -> Callable[[asyncio.Queue[Any]], Actor]:
+    def get_sink_factory(self, resource: Resource) -> Callable[[asyncio.Queue[Any]], Actor]:
         """The factory of the actor that receives the events of a watch."""
         return WatchSink
 

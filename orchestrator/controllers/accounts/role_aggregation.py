@@ -28,7 +28,7 @@ def parse_aggregation_selectors(role: View) -> tuple[Selector, ...]:
 @index_of_spec
 def index_aggregated_roles(role: View) -> Iterable[str]:
     """Index: the aggregated roles."""
-    return (AGGREGATED,) if role.facts(parse_aggregation_selectors) else ()
+    return (AGGREGATED,) if role.memoize(parse_aggregation_selectors) else ()
 
 
 def collect_aggregated_rules(role: View, roles: Iterable[View]) -> list[Object]:
@@ -36,7 +36,7 @@ def collect_aggregated_rules(role: View, roles: Iterable[View]) -> list[Object]:
     rules: list[Object] = []
     for other in sorted(roles, key=lambda view: view.name):
         if other.name != role.name and any(
-            selector.matches(other.labels) for selector in role.facts(parse_aggregation_selectors)
+            selector.matches(other.labels) for selector in role.memoize(parse_aggregation_selectors)
         ):
             rules += [rule for rule in other.rest.get("rules") or () if rule not in rules]
     return rules
@@ -56,7 +56,7 @@ class RoleAggregation(Controller, kind=CLUSTERROLES):
 
     async def reconcile(self, key: str) -> Outcome:
         role = self.cache(CLUSTERROLES).get_key(key)
-        if role is None or role.deleting or not role.facts(parse_aggregation_selectors):
+        if role is None or role.deleting or not role.memoize(parse_aggregation_selectors):
             return DONE
         rules = collect_aggregated_rules(role, self.cache(CLUSTERROLES).list())
         if rules == (role.rest.get("rules") or []):

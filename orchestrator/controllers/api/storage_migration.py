@@ -40,7 +40,7 @@ RETRYABLE_CODES = frozenset((408, 429, 500, 503, 504))
 
 def index_by_resource(migration: View) -> Iterable[str]:
     """Index: the migrated resource."""
-    return (migration.facts(_read_migrated_resource),)
+    return (migration.memoize(_read_migrated_resource),)
 
 
 def _read_migrated_resource(migration: View) -> str:
@@ -87,13 +87,13 @@ class StorageMigrations(Controller, kind=STORAGEVERSIONMIGRATIONS):
         )
 
     def _list_sibling_migrations(self, migration: View) -> Sequence[View]:
-        return self.cache(STORAGEVERSIONMIGRATIONS).by_index(BY_RESOURCE, migration.facts(_read_migrated_resource))
+        return self.cache(STORAGEVERSIONMIGRATIONS).by_index(BY_RESOURCE, migration.memoize(_read_migrated_resource))
 
     async def reconcile(self, key: str) -> Outcome:
         migration = self.cache(STORAGEVERSIONMIGRATIONS).get_key(key)
         if migration is None or pick_next_migration(self._list_sibling_migrations(migration)) is not migration:
             return DONE
-        definition = self.cache(CUSTOMRESOURCEDEFINITIONS).get_key(migration.facts(_read_migrated_resource))
+        definition = self.cache(CUSTOMRESOURCEDEFINITIONS).get_key(migration.memoize(_read_migrated_resource))
         if has_any_condition(migration, SUCCEEDED, FAILED):
             return await self._finish_migration(key, migration, definition)
         kind = self._find_migrated_kind(migration)

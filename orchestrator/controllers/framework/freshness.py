@@ -68,7 +68,7 @@ class FreshnessTracker:
         self._lost_response_keys.discard(key)
         for cache in self._caches.values():
             self.expect(key, cache.kind, response.revision)
-            self._informers.hasten(cache.kind)
+            self._informers.request_progress(cache.kind)
         return True
 
     async def catch_up(self, clock: Clock) -> None:

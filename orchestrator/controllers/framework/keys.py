@@ -46,7 +46,7 @@ def workload_keys(kind: Kind, workloads: Callable[[], Cache], selector: Callable
         matched = dict.fromkeys(owner_key(view, kind) for view in (new, old) if view is not None)
         if new is not None and new.owner is None and not new.deleting:
             for candidate in workloads().list(new.namespace):
-                if candidate.facts(selector).matches(new.labels):
+                if candidate.memoize(selector).matches(new.labels):
                     matched[candidate.key] = None
         matched.pop("", None)
         return matched

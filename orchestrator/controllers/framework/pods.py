@@ -112,7 +112,7 @@ def find_pod_condition(view: View, condition_type: str) -> PodCondition | None:
 
 
 def get_pod_info(view: View) -> PodInfo:
-    return view.facts(_derive_pod_info)
+    return view.memoize(_derive_pod_info)
 
 
 def is_pod_active(view: View) -> bool:

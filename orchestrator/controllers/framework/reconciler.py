@@ -125,7 +125,7 @@ class Reconciler(Actor):
 
     async def start(self) -> None:
         self.queue = WorkQueue(self.context.clock, self._start_worker)
-        if self.informers.knows(self.context.ref):
+        if self.informers.is_subscribed(self.context.ref):
             self._catching_up = True
             self.context.task(self._catch_up_after_restart(), "catch up")
         reads, watches, self_ref = self.reads(), self.watches(), self.context.ref

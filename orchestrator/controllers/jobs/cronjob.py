@@ -73,12 +73,12 @@ class CronJobs(Controller, kind=CRONJOBS):
             return DONE
         now, jobs = self.now(), self.cache(JOBS)
         state, owned = self._get_or_create_state(key, cron, now), jobs.by_owner(cron.uid)
-        fingerprints = {job.uid: job.facts(fingerprint_job) for job in owned}
+        fingerprints = {job.uid: job.memoize(fingerprint_job) for job in owned}
         if cron.revision == state.revision and now < state.due and fingerprints == state.jobs:
             # The cache shows what the last reconcile wrote, or the timer fired early by the wall clock.
             return DONE if state.due == math.inf else requeue_after(max(state.due - now, DELTA_SECONDS))
         state.revision, state.jobs = 0, fingerprints
-        schedule = cron.facts(parse_schedule_or_error)
+        schedule = cron.memoize(parse_schedule_or_error)
         snapshot = CronJobSnapshot(
             cron,
             owned,

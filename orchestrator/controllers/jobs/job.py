@@ -73,7 +73,7 @@ class Jobs(Controller, kind=JOBS):
         if job is None or is_job_finished(job):
             self._backoffs.pop(key, None)
             return await self._remove_finalizers(key, tracked_pods)
-        job_info = job.facts(read_job_info)
+        job_info = job.memoize(read_job_info)
         if job_info.managed_elsewhere:
             return DONE
         foreign = [view for view in tracked_pods if view.owner is None or view.owner.uid != job.uid]
@@ -102,7 +102,7 @@ class Jobs(Controller, kind=JOBS):
 
     async def _claim_pods(self, key: str, job: View) -> OwnershipClaim:
         pods = self.cache(PODS)
-        job_info = job.facts(read_job_info)
+        job_info = job.memoize(read_job_info)
         claimed = claim_objects(job, job_info.selector, pods.by_owner(job.uid), pods.by_index(ORPHANS, job.namespace))
         writes: list[Request] = []
         if claimed.adopt and await still_exists(self.client, JOBS, job):

@@ -64,7 +64,7 @@ def read_job_info(view: View) -> JobInfo:
 
 
 def get_job_selector(view: View) -> Selector:
-    return view.facts(read_job_info).selector
+    return view.memoize(read_job_info).selector
 
 
 def has_tracking_finalizer(view: View) -> bool:

@@ -22,7 +22,7 @@ MESSAGE = "Taint manager: deleting due to NoExecute taint"
 
 def compute_eviction_time(view: View, node: View, now: float) -> float | None:
     """When the pod must be deleted; None if it may stay. Toleration counts from the newest taint."""
-    no_execute_taints = node.facts(list_no_execute_taints)
+    no_execute_taints = node.memoize(list_no_execute_taints)
     if not no_execute_taints or view.deleting or get_pod_info(view).finished:
         return None
     seconds = compute_toleration_seconds(view.spec.get("tolerations") or (), no_execute_taints)
@@ -47,11 +47,11 @@ class TaintEviction(Controller, kind=PODS):
         if not name or (old is not None and get_pod_info(old).node == name):
             return ()
         node = self.cache(NODES).get("", name)
-        return (new.key,) if node is not None and node.facts(list_no_execute_taints) else ()
+        return (new.key,) if node is not None and node.memoize(list_no_execute_taints) else ()
 
     def _keys_for_node(self, old: View | None, new: View | None) -> Iterable[str]:
-        before = old.facts(list_no_execute_taints) if old is not None else ()
-        if new is None or new.facts(list_no_execute_taints) == before:
+        before = old.memoize(list_no_execute_taints) if old is not None else ()
+        if new is None or new.memoize(list_no_execute_taints) == before:
             return ()
         return [view.key for view in self.cache(PODS).by_index(BY_NODE, new.name)]
 

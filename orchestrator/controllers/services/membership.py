@@ -37,7 +37,7 @@ class ServiceMember(msgspec.Struct, frozen=True):
 @index_of_metadata
 def index_by_labels(view: View) -> Iterable[str]:
     """Index of pods: each label, within the namespace."""
-    return view.facts(_format_label_pairs)
+    return view.memoize(_format_label_pairs)
 
 
 def _format_label_pairs(view: View) -> tuple[str, ...]:
@@ -57,7 +57,7 @@ def index_by_selector(view: View) -> Iterable[str]:
 
 def find_selecting_services(services: Cache, view: View) -> list[str]:
     """The keys of the Services that select this pod."""
-    pairs: list[str] = list(view.facts(_format_label_pairs))
+    pairs: list[str] = list(view.memoize(_format_label_pairs))
     unindexed = view.labels.get(UNINDEXED_LABEL)
     if unindexed is not None:
         pairs.append(f"{view.namespace}\n{UNINDEXED_LABEL}={unindexed}")

@@ -362,7 +362,7 @@ class Autoscalers(Controller, kind=HORIZONTALPODAUTOSCALERS):
         target."""
         workload = self.cache(kind).get(namespace, name) if kind in CACHED_TARGET_KINDS else None
         if workload is not None:
-            return workload.facts(read_workload_scale)
+            return workload.memoize(read_workload_scale)
         return parse_scale(await self.client.get(kind, name, namespace, subresource="scale"))
 
     async def _get_pod_usage(self) -> Mapping[str, Measurement]:

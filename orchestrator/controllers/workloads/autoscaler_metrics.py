@@ -189,14 +189,14 @@ def _read_readiness(view: View) -> _PodReadiness | None:
 
 def is_past_initialization(view: View, now: float) -> bool:
     """Whether time alone no longer changes how the pod's CPU usage counts."""
-    readiness = view.facts(_read_readiness)
+    readiness = view.memoize(_read_readiness)
     started = readiness is not None and readiness.begun + CPU_INITIALIZATION_SECONDS <= now
     return started or get_pod_info(view).phase == PENDING
 
 
 def _is_startup_usage(view: View, measured: Measurement, now: float) -> bool:
     """Whether the measured CPU usage may be that of the pod's start."""
-    readiness = view.facts(_read_readiness)
+    readiness = view.memoize(_read_readiness)
     if readiness is None:
         return True
     ready, changed, begun = readiness.ready, readiness.changed, readiness.begun
@@ -250,7 +250,7 @@ def _parse_requests(spec: Object) -> _ResourceRequests:
 
 
 def _sum_requests(view: View, query: _ResourceMetric) -> int:
-    pod_level, containers = view.facts(_read_pod_requests)
+    pod_level, containers = view.memoize(_read_pod_requests)
     if query.resource in pod_level and not query.container:
         return pod_level[query.resource]
     total = 0

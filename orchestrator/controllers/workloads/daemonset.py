@@ -87,7 +87,7 @@ class DaemonSets(Controller, kind=DAEMONSETS):
         owner = self.cache(DAEMONSETS).get_key(key)
         if owner is None or owner.deleting:
             return DONE
-        daemon_info = owner.facts(read_daemonset_info)
+        daemon_info = owner.memoize(read_daemonset_info)
         pods = self.cache(PODS)
         claimed = claim_objects(
             owner, daemon_info.selector, pods.by_owner(owner.uid), pods.by_index(ORPHANS, owner.namespace)

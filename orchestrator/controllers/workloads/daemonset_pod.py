@@ -63,7 +63,7 @@ def read_daemonset_info(view: View) -> DaemonSetInfo:
 
 
 def get_daemonset_selector(view: View) -> Selector:
-    return view.facts(read_daemonset_info).selector
+    return view.memoize(read_daemonset_info).selector
 
 
 def resolve_int_or_percent(value: int | str, total: int) -> int:
@@ -84,7 +84,7 @@ def build_daemon_tolerations(spec: Object) -> list[Object]:
 
 def build_daemon_pod(owner: View, suffix: str, node: str, reference: Object) -> Object:
     """The pod for ``node``. The scheduler binds it; the affinity allows only this node."""
-    daemon_info = owner.facts(read_daemonset_info)
+    daemon_info = owner.memoize(read_daemonset_info)
     manifest = pod_from_template(
         owner.spec.get("template") or {}, owner.namespace, reference, generate_name=f"{owner.name}-"
     )

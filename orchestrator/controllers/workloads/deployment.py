@@ -76,7 +76,10 @@ class Deployments(Controller, kind=DEPLOYMENTS):
         replica_set_cache = self.cache(REPLICASETS)
         orphaned = replica_set_cache.by_index(ORPHANS, deployment.namespace)
         claimed = claim_objects(
-            deployment, deployment.facts(get_deployment_selector), replica_set_cache.by_owner(deployment.uid), orphaned
+            deployment,
+            deployment.memoize(get_deployment_selector),
+            replica_set_cache.by_owner(deployment.uid),
+            orphaned,
         )
         if claimed.adopt or claimed.release:
             return await self._adopt_and_release(key, deployment, claimed.adopt, claimed.release)

@@ -139,7 +139,7 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
             budget.key
             for budget in budgets.by_index("namespace", view.namespace)
             if any(
-                budget.facts(selector_of).matches(pod_view.labels) for pod_view in (old, new) if pod_view is not None
+                budget.memoize(selector_of).matches(pod_view.labels) for pod_view in (old, new) if pod_view is not None
             )
         ]
 
@@ -161,7 +161,7 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
         budget = self.cache(PODDISRUPTIONBUDGETS).get_key(key)
         if budget is None:
             return DONE
-        selector = budget.facts(selector_of)
+        selector = budget.memoize(selector_of)
         pods = [view for view in self.cache(PODS).select(selector, budget.namespace) if not get_pod_info(view).finished]
         planned = plan_budget_status(budget, pods, self._find_workload_scale, self.now())
         if planned.status != budget.status:

@@ -74,7 +74,7 @@ def read_replicaset_info(view: View) -> ReplicaSetInfo:
 
 
 def _read_selector(view: View) -> Selector:
-    return view.facts(read_replicaset_info).selector
+    return view.memoize(read_replicaset_info).selector
 
 
 def plan_replicaset(
@@ -84,7 +84,7 @@ def plan_replicaset(
 
     ``owned`` are the owner's pods. ``related`` returns the pods of all ReplicaSets with the same controller.
     """
-    wanted = owner.facts(read_replicaset_info)
+    wanted = owner.memoize(read_replicaset_info)
     claimed = claim_objects(owner, wanted.selector, owned, orphaned)
     alive: list[View] = []
     pod_infos: list[PodInfo] = []

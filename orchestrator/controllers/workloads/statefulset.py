@@ -77,7 +77,7 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         owner = self.cache(STATEFULSETS).get_key(key)
         if owner is None:
             return DONE
-        wanted = owner.facts(read_statefulset_info)
+        wanted = owner.memoize(read_statefulset_info)
         claimed = self._claim_pods(owner)
         if claimed.adopt and not await still_exists(self.client, STATEFULSETS, owner):
             return retry(f"{key} is being deleted: nothing is adopted")
@@ -104,7 +104,7 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         orphaned = [
             view for view in pods.by_index(ORPHANS, owner.namespace) if parse_ordinal(owner.name, view.name) is not None
         ]
-        return claim_objects(owner, owner.facts(read_statefulset_info).selector, pods.by_owner(owner.uid), orphaned)
+        return claim_objects(owner, owner.memoize(read_statefulset_info).selector, pods.by_owner(owner.uid), orphaned)
 
     # -- pods -----------------------------------------------------------------------------------------------------
 
@@ -180,7 +180,7 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         return ""
 
     async def _create_claims(self, key: str, owner: View, numbers: list[int]) -> str:
-        wanted = owner.facts(read_statefulset_info)
+        wanted = owner.memoize(read_statefulset_info)
         references = retention_owner_references(wanted, owner, None, condemned=False)
         cache = self.cache(PERSISTENTVOLUMECLAIMS)
         missing = [

@@ -64,7 +64,7 @@ def resolve_max_unavailable(value: int | str, replicas: int) -> int:
 
 
 def read_selector(view: View) -> Selector:
-    return view.facts(read_statefulset_info).selector
+    return view.memoize(read_statefulset_info).selector
 
 
 def parse_ordinal(owner_name: str, pod_name: str) -> int | None:

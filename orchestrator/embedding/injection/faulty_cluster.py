@@ -23,14 +23,14 @@ from orchestrator.cluster.membership import PeerTransportConfig
 from orchestrator.cluster.runtime import ClusterRuntime as Composition
 from orchestrator.embedding.errors import NoSuchNode, NotSimulated
 from orchestrator.embedding.faults import (
-    Ambush,
     ClockSkew,
     Compact,
+    CrashAfterWrite,
     CutWatches,
     Delay,
     Drop,
     FailPull,
-    Falter,
+    FailStarts,
     Fault,
     FaultActor,
     Heal,
@@ -79,7 +79,7 @@ class PoweredOffKubelet(Actor):
 class FaultyCluster(Composition):
     """The composition root with ``inject(fault)``."""
 
-    door_type = EmbeddedServer
+    http_server_type = EmbeddedServer
 
     def __init__(
         self,
@@ -96,8 +96,8 @@ class FaultyCluster(Composition):
         opening: Callable[[], object] = lambda: None,
     ) -> None:
         super().__init__(config, clock=clock, seed=seed, tap=tap, pki=pki, peering=peering, opening=opening)
-        self.asked_log = RequestLog()
-        self.door: EmbeddedServer | None = None
+        self.request_log = RequestLog()
+        self.http_server: EmbeddedServer | None = None
         """The HTTPS port, if the cluster has one."""
         self._listener = listener
         self.guests = GuestGroup()
@@ -106,8 +106,9 @@ class FaultyCluster(Composition):
         """Set once the cluster is ready to answer HTTPS clients."""
         self.off: set[str] = set()
         """Nodes without power."""
-        self.suffered: deque[str] = deque(maxlen=MAX_RECENT_FAULTS)
+        self.fault_history: deque[str] = deque(maxlen=MAX_RECENT_FAULTS)
         """The newest faults, a line each: when and what."""
+        self.suffered = self.fault_history  # The name in earlier releases.
         self._start_time = 0.0
         self.counts: Counter[str] = Counter()
         """How often each fault was injected, and how often each of its effects occurred."""
@@ -151,12 +152,12 @@ class FaultyCluster(Composition):
         """A client whose requests pass a link that can fail."""
         return Client(LinkTransport(self.mailboxes.create_transport(identity), self.links, identity.user))
 
-    def make_door(self, *args: Any, **options: Any) -> EmbeddedServer:
-        self.door = self.door_type(
-            self.links, self.usable, self._listener, self.asked_log, self._start_time, *args, **options
+    def make_http_server(self, *args: Any, **options: Any) -> EmbeddedServer:
+        self.http_server = self.http_server_type(
+            self.links, self.usable, self._listener, self.request_log, self._start_time, *args, **options
         )
-        self.door.guests = self.guests
-        return self.door
+        self.http_server.guests = self.guests
+        return self.http_server
 
     async def _spawn_informer(self, make: Callable[[], Actor], name: str) -> Ref[InformerRequest]:
         kind = name.removeprefix("informer-")
@@ -228,11 +229,11 @@ class FaultyCluster(Composition):
         return self.system.clock.monotonic() - self._start_time
 
     def _apply_fault(self, fault: Fault) -> bool | Awaitable[bool]:
-        self.suffered.append(f"{self.age():8.3f} s  {describe(fault)}")
+        self.fault_history.append(f"{self.age():8.3f} s  {describe(fault)}")
         match fault:
             case Kill(path=path):
                 return self.system.kill(path)
-            case Falter(path=path, times=times):
+            case FailStarts(path=path, times=times):
                 self._failing_starts[path] = times
                 return self.system.kill(path)
             case PowerOff(node=name):
@@ -254,7 +255,7 @@ class FaultyCluster(Composition):
                 return self.links.cut_watches(who, resource, silent=silent)
             case Compact():
                 return self._compact_store()
-            case Ambush(path=path, user=user):
+            case CrashAfterWrite(path=path, user=user):
                 self.links.ambushes[user] = path
             case SlowDisk(seconds=seconds):
                 self._set_disk_delay(seconds)

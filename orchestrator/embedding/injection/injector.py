@@ -31,8 +31,9 @@ class Faults:
         self._passing = passing
         self.off = cluster.off
         """Nodes without power."""
-        self.suffered = cluster.suffered
+        self.history = cluster.fault_history
         """The newest faults, a line each: when and what."""
+        self.suffered = self.history  # The name in earlier releases.
         self.counts = cluster.counts
         """How often each fault was injected, and how often each of its effects occurred."""
 
@@ -140,7 +141,7 @@ class Faults:
         """Set a node's wall clock ahead by ``seconds``, or behind when negative."""
         await self.do(faults.ClockSkew(node, seconds))
 
-    async def suffer(self, plan: Plan) -> list[str]:
+    async def run_plan(self, plan: Plan) -> list[str]:
         """Inject each fault of ``plan`` at its time, then heal everything and restore power.
 
         Returns a line for each fault: when and what. Raises ``ValueError`` for an unknown kind of fault.
@@ -163,6 +164,8 @@ class Faults:
                 await inject(faults.PowerOn(node))
             await inject(faults.Heal())
         return lines
+
+    suffer = run_plan  # The name in earlier releases.
 
     def _pick_actor_path(self, share: float) -> str:
         """The path of a running actor, chosen by ``share`` (0: the first, near 1: the last). Never the injector."""

@@ -213,7 +213,7 @@ class SimulatedLinks:
         return call.clock or self.clock
 
     async def kill_writer_if_armed(self, user: str) -> None:
-        """A write of ``user`` was applied: kill its author if an ``Ambush`` is set, before the response arrives."""
+        """Kill the author of an applied write of ``user`` before its response, if a ``CrashAfterWrite`` is set."""
         path = self.ambushes.pop(user, None)
         if path is not None and self.kill(path):
             self.counts["writer killed"] += 1

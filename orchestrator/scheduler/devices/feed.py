@@ -69,7 +69,7 @@ class DeviceFeed:
     async def _wait_until(self, condition: Callable[[], bool]) -> None:
         delay = POLL_SECONDS
         while not condition():
-            self._informers.hasten(RESOURCECLAIMS)
+            self._informers.request_progress(RESOURCECLAIMS)
             await self._context.clock.sleep(delay)
             delay = min(2 * delay, POLL_MAX_SECONDS)
 

@@ -78,8 +78,8 @@ class EnvtestApiServer(ClusterRuntime):
         await system.spawn(self._build_control_plane_supervisor(), name="control-plane")
         await self._start_http_server(placed=False)
 
-    def make_door(self, *args: Any, **options: Any) -> HttpServer:
-        return super().make_door(*args, listener=self._listener, **options)
+    def make_http_server(self, *args: Any, **options: Any) -> HttpServer:
+        return super().make_http_server(*args, listener=self._listener, **options)
 
     def _build_control_plane_supervisor(self) -> Supervisor:
         return build_supervisor(

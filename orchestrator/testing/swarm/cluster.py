@@ -118,7 +118,7 @@ class SwarmCluster:
             await self.members[number].do(faults.Kill(path))
 
     async def crash_after_write(self, number: int, path: str, user: str) -> None:
-        await self.members[number].do(faults.Ambush(path, user))
+        await self.members[number].do(faults.CrashAfterWrite(path, user))
 
     def is_complete(self) -> bool:
         """Whether all members run and are connected, so that one may fail."""

@@ -13,8 +13,8 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import CONFIGMAPS, PODS
 from orchestrator.cluster.identities import build_node_identity
 from orchestrator.controllers.registry import CONTROLLERS
+from orchestrator.embedding import faults
 from orchestrator.embedding.cluster import Cluster
-from orchestrator.embedding.faults import Compact, CutWatches, Falter, Heal, Lag, PowerOn
 from orchestrator.embedding.plan import KillOne
 from orchestrator.testing.swarm.cluster import SwarmCluster
 from orchestrator.testing.swarm.ledger import AcknowledgedWrite
@@ -86,10 +86,10 @@ class ScenarioRunner:
     async def _end_faults(self) -> None:
         """End all faults and restore power."""
         self._cluster.reconnect()
-        await self._cluster.inject_fault(Heal())
+        await self._cluster.inject_fault(faults.Heal())
         for member in list(self._cluster.members.values()):
             for name in sorted(member.off):
-                await member.do(PowerOn(name))
+                await member.do(faults.PowerOn(name))
         await self._cluster.wait_until_started()
 
     async def _perform_action(self, action: Action) -> None:
@@ -127,15 +127,15 @@ class ScenarioRunner:
                 candidates = [(number, path) for number, path in cluster.actors() if path.startswith(prefixes)]
                 if candidates:
                     number, path = _pick_by_fraction(share, candidates)
-                    await cluster.members[number].do(Falter(path, times))
+                    await cluster.members[number].do(faults.FailStarts(path, times))
             case KillWriter(share=share, lag=lag):
                 writers = [(number, path, user) for number, path in cluster.actors() if (user := writer_user(path))]
                 if writers:
                     await cluster.crash_after_write(*_pick_by_fraction(share, writers))
-                    await cluster.inject_fault(Lag(lag, "*"))
+                    await cluster.inject_fault(faults.Lag(lag, "*"))
             case CompactAndCut(resource=resource):
-                await cluster.inject_fault(CutWatches(resource))
-                await cluster.inject_fault(Compact())
+                await cluster.inject_fault(faults.CutWatches(resource))
+                await cluster.inject_fault(faults.Compact())
             case LoseMember(share=share, leader=leader):
                 if cluster.is_complete():
                     await cluster.power_off_member(self._choose_member(share, leader))

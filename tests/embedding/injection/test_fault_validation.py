@@ -21,4 +21,4 @@ import pytest
 async def test_the_argument_is_named(cluster, method, arguments, options, says):
     with pytest.raises(ValueError, match=says):
         await getattr(cluster.faults, method)(*arguments, **options)
-    assert not cluster.faults.suffered
+    assert not cluster.faults.history

@@ -53,7 +53,7 @@ async def test_a_killed_actor_is_restarted_and_a_killed_node_is_out_of_service(c
     await cluster.wait("node/node-1", "Ready")
     assert not (await cluster.get("node/node-1")).spec.get("taints")
     assert cluster.faults.counts["Kill"] == cluster.counts["Kill"] == 1
-    assert [line.split("  ")[-1] for line in cluster.faults.suffered] == [
+    assert [line.split("  ")[-1] for line in cluster.faults.history] == [
         f"kill {SCHEDULER}",
         "power off node-1",
         "power on node-1",
@@ -90,7 +90,7 @@ async def test_a_partition_a_delay_and_a_loss_end_with_heal(cluster: Cluster, sh
 async def test_a_plan_and_a_fault_without_a_method_of_its_own(cluster: Cluster, short: bool) -> None:
     target = cluster if short else cluster.faults
     assert await target.do(Compact()) is True
-    lines = await target.suffer(Plan(1, kinds=("power_off",), seconds=5.0, count=1))
+    lines = await target.run_plan(Plan(1, kinds=("power_off",), seconds=5.0, count=1))
     assert [line.split("  ")[-1].rpartition(" ")[0] for line in lines] == ["power off", "power on", ""]
     assert cluster.off == set()
 

@@ -129,7 +129,7 @@ class NetworkPolicyEnforcer(Actor):
         """The pods with addresses, including starting pods whose status does not show the address yet."""
         from orchestrator.network.proxy.policy.pod import read_policy_pod
 
-        cached_pods = {view.key: pod for view in cache.list() if (pod := view.facts(read_policy_pod)) is not None}
+        cached_pods = {view.key: pod for view in cache.list() if (pod := view.memoize(read_policy_pod)) is not None}
         cutoff = self.context.clock.monotonic() - STARTING_SECONDS
         self._starting_pods = {
             key: entry
@@ -158,7 +158,7 @@ def _policy_change_keys(old: View | None, new: View | None) -> Iterable[str]:
 def _pod_change_keys(old: View | None, new: View | None) -> Iterable[str]:
     from orchestrator.network.proxy.policy.pod import read_policy_pod
 
-    before, after = (view.facts(read_policy_pod) if view is not None else None for view in (old, new))
+    before, after = (view.memoize(read_policy_pod) if view is not None else None for view in (old, new))
     return () if before == after else CHANGED
 
 
