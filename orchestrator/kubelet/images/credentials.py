@@ -66,8 +66,9 @@ def _parse_login(fields: dict[str, Any]) -> Login | None:
             username, _, password = base64.b64decode(fields["auth"] + "==").decode().partition(":")
         except (binascii.Error, UnicodeDecodeError) as failure:
             raise ValueError("expected base64 of user:password as auth") from failure
+        password = password.strip("\0")  # as the docker command does
     token = str(fields.get("identitytoken") or "")
-    return Login(username, password.rstrip("\\0"), token) if username or token else None
+    return Login(username, password, token) if username or token else None
 
 
 def _normalize_scope(text: str) -> str:

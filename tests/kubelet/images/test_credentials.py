@@ -100,3 +100,15 @@ async def test_an_unusable_configuration_gives_no_credentials(tmp_path: Path, te
     (tmp_path / "config.json").write_text(text)
     assert await node_logins("quay.io/app", tmp_path / "config.json") == []
     assert await node_logins("quay.io/app", tmp_path / "missing.json") == []
+
+
+@pytest.mark.parametrize("password", ["secret2020", "secret\\", "0"])
+def test_a_password_keeps_its_last_characters(password: str) -> None:
+    auth = base64.b64encode(f"user:{password}".encode()).decode()
+    entries = read_logins({"a.io": {"auth": auth}, "b.io": {"username": "user", "password": password}})
+    assert [entry.login.password for entry in entries] == [password, password]
+
+
+def test_nul_padding_is_trimmed_from_the_password_in_auth() -> None:
+    (entry,) = read_logins({"a.io": {"auth": base64.b64encode(b"user:\0secret\0\0").decode()}})
+    assert entry.login.password == "secret"
