@@ -24,27 +24,46 @@ def reserve_service(
     Returns a function that releases the newly reserved addresses and ports, or None if there are none.
     """
     spec = obj["spec"] = dict(obj.get("spec") or {})
-    before = set(addresses_of(old or {})), set(ports_of(old or {}))
-
-    def list_new_reservations() -> tuple[set[str], set[int]]:
-        return set(addresses_of(obj)) - before[0], set(ports_of(obj)) - before[1]
-
-    def release_reservations() -> None:
-        addresses, ports = list_new_reservations()
-        for address in addresses:
-            allocator.release_address(address, key)
-        for port in ports:
-            allocator.release_port(port, key)
-
-    field_errors = _assign_cluster_ips(allocator, key, spec, old) + _assign_node_ports(allocator, key, spec, old)
-    field_errors += _assign_health_check_port(allocator, key, spec, old)
+    reservations = _Reservations(allocator, key, old)
+    field_errors = _assign_cluster_ips(reservations, spec, old) + _assign_node_ports(reservations, spec, old)
+    field_errors += _assign_health_check_port(reservations, spec, old)
     if field_errors:
-        release_reservations()
+        reservations.release()
         raise errors.invalid("", "Service", obj["metadata"].get("name", ""), field_errors)
-    return release_reservations if any(list_new_reservations()) else None
+    return reservations.release if reservations.addresses or reservations.ports else None
 
 
-def _assign_cluster_ips(allocator: ServiceAllocator, key: str, spec: Object, old: Object | None) -> list[FieldError]:
+class _Reservations:
+    """The addresses and node ports that one write of a Service has reserved and the stored Service does not have."""
+
+    def __init__(self, allocator: ServiceAllocator, key: str, old: Object | None) -> None:
+        self._allocator = allocator
+        self._key = key
+        self._old = old
+        self.families = allocator.families
+        self.addresses: list[str] = []
+        self.ports: list[int] = []
+
+    def take_address(self, wanted: str, family: str) -> str:
+        address = self._allocator.take_address(self._key, wanted, family, fresh=self._old is None)
+        if address not in addresses_of(self._old or {}):
+            self.addresses.append(address)
+        return address
+
+    def take_port(self, wanted: int) -> int:
+        port = self._allocator.take_port(self._key, wanted, fresh=self._old is None)
+        if port not in ports_of(self._old or {}):
+            self.ports.append(port)
+        return port
+
+    def release(self) -> None:
+        for address in self.addresses:
+            self._allocator.release_address(address, self._key)
+        for port in self.ports:
+            self._allocator.release_port(port, self._key)
+
+
+def _assign_cluster_ips(reservations: _Reservations, spec: Object, old: Object | None) -> list[FieldError]:
     if spec.get("type") == "ExternalName":
         return []  # validation refuses addresses
     if old is not None and (old.get("spec") or {}).get("type") != "ExternalName":
@@ -57,11 +76,11 @@ def _assign_cluster_ips(allocator: ServiceAllocator, key: str, spec: Object, old
     if cluster_ips and cluster_ips[0] != first:
         text = "first value must match `clusterIP`" if first else "must be empty when `clusterIP` is not specified"
         return [invalid(SPEC.child("clusterIPs"), cluster_ips, text)]
-    field_errors = resolve_ip_families(spec, (old or {}).get("spec") or {}, allocator.families)
-    return field_errors or _take_addresses(allocator, key, spec, fresh=old is None)
+    field_errors = resolve_ip_families(spec, (old or {}).get("spec") or {}, reservations.families)
+    return field_errors or _take_addresses(reservations, spec)
 
 
-def _take_addresses(allocator: ServiceAllocator, key: str, spec: Object, *, fresh: bool) -> list[FieldError]:
+def _take_addresses(reservations: _Reservations, spec: Object) -> list[FieldError]:
     """Reserve a cluster IP for each IP family of the Service: the address that its spec names, else a free one."""
     addresses = list(spec.get("clusterIPs") or filter(None, [spec.get("clusterIP")]))
     if addresses != ["None"]:
@@ -69,11 +88,10 @@ def _take_addresses(allocator: ServiceAllocator, key: str, spec: Object, *, fres
             wanted = addresses[position] if position < len(addresses) else ""
             try:
                 addresses[position:] = [
-                    allocator.take_address(key, wanted, family, fresh=fresh),
+                    reservations.take_address(wanted, family),
                     *addresses[position + 1 :],
                 ]
             except AllocationError as error:
-                spec["clusterIPs"] = addresses  # lets the caller release the addresses reserved so far
                 return [invalid(SPEC.child("clusterIPs"), addresses, f"failed to allocate IP {wanted}: {error}")]
     spec["clusterIP"], spec["clusterIPs"] = addresses[0], addresses
     return []
@@ -86,7 +104,7 @@ def _is_address(text: str) -> bool:
         return False
 
 
-def _assign_node_ports(allocator: ServiceAllocator, key: str, spec: Object, old: Object | None) -> list[FieldError]:
+def _assign_node_ports(reservations: _Reservations, spec: Object, old: Object | None) -> list[FieldError]:
     if spec.get("type") not in WITH_PORTS:
         if old is not None and (old.get("spec") or {}).get("type") in WITH_PORTS:
             _drop_old_node_ports(spec, ports_of(old))
@@ -105,7 +123,7 @@ def _assign_node_ports(allocator: ServiceAllocator, key: str, spec: Object, old:
         if not wanted and not needed:
             continue
         try:
-            port["nodePort"] = allocator.take_port(key, wanted, fresh=old is None)
+            port["nodePort"] = reservations.take_port(wanted)
         except AllocationError as error:
             return [invalid(SPEC.child("ports").index(position).child("nodePort"), wanted, str(error))]
         shared[position] = port["nodePort"]
@@ -113,9 +131,7 @@ def _assign_node_ports(allocator: ServiceAllocator, key: str, spec: Object, old:
     return []
 
 
-def _assign_health_check_port(
-    allocator: ServiceAllocator, key: str, spec: Object, old: Object | None
-) -> list[FieldError]:
+def _assign_health_check_port(reservations: _Reservations, spec: Object, old: Object | None) -> list[FieldError]:
     """The port at which load balancers ask whether a node has endpoints."""
     before = (old or {}).get("spec") or {}
     if not _needs_health_check_port(spec):
@@ -124,7 +140,7 @@ def _assign_health_check_port(
         return []
     wanted = spec.get(HEALTH) or (before.get(HEALTH) if _needs_health_check_port(before) else 0) or 0
     try:
-        spec[HEALTH] = allocator.take_port(key, wanted, fresh=old is None)
+        spec[HEALTH] = reservations.take_port(wanted)
     except AllocationError as error:
         return [invalid(SPEC.child(HEALTH), wanted, str(error))]
     return []

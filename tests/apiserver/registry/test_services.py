@@ -2,8 +2,14 @@
 
 from __future__ import annotations
 
+import random
 from typing import Any
 
+import pytest
+
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apiserver.registry.allocator import ServiceAllocator
+from orchestrator.apiserver.registry.services import reserve_service
 from tests.apiserver.harness import body_of, start_api_server
 
 
@@ -25,3 +31,26 @@ async def test_load_balancers_get_a_port_for_health_checks_while_they_need_it() 
         assert "healthCheckNodePort" not in body_of(changed)["spec"]
         codes = [(await api.create("services", balanced(name, healthCheckNodePort=port))).code for name in ("a", "b")]
         assert codes == [201, 422], "the first gets the port that was given back"
+
+
+def with_node_ports(name: str, *node_ports: int, **spec: Any) -> dict[str, Any]:
+    ports = [{"name": f"p{port}", "port": port, "nodePort": port} for port in node_ports]
+    return {"metadata": {"name": name}, "spec": {"type": "NodePort", "ports": ports} | spec}
+
+
+def test_a_refused_service_releases_the_node_ports_of_its_earlier_ports() -> None:
+    allocator = ServiceAllocator("10.96.0.0/24", 30001, 30002, random.Random(1))
+    allocator.take_port("holder", 30002)
+    service = with_node_ports("refused", 30002)
+    service["spec"]["ports"].insert(0, {"name": "any", "port": 80})
+    with pytest.raises(StatusError, match="already allocated"):
+        reserve_service(allocator, "refused", service, None)
+    assert allocator.take_port("next") == 30001
+
+
+async def test_a_refused_duplicate_releases_nothing_of_the_existing_service() -> None:
+    async with start_api_server() as api:
+        address = body_of(await api.create("services", with_node_ports("web", 30001)))["spec"]["clusterIP"]
+        assert (await api.create("services", with_node_ports("web", 30001, clusterIP=address))).code == 422
+        assert (await api.create("services", with_node_ports("same-port", 30001))).code == 422
+        assert (await api.create("services", with_node_ports("same-address", 30002, clusterIP=address))).code == 422
