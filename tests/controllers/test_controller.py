@@ -150,3 +150,29 @@ async def test_expect_delays_the_next_reconcile_until_the_cache_has_the_write(ex
         await harness.start_controller(Writer)
         await harness.settle(10.0)
     assert secret_counts == secrets_seen
+
+
+@pytest.mark.parametrize(
+    ("watched", "resource", "name"),
+    [
+        (("issuers", "orders"), "orders", "Order"),
+        (("policies", "policyreports"), "policies", "Policy"),
+        (("issuers", "indices"), "indices", "Index"),
+        (("issuers",), "orders", "Order"),
+        ((), "certs", "Cert"),
+    ],
+)
+async def test_custom_kinds_of_one_group_and_version_are_told_apart(watched, resource, name) -> None:
+    class Applying(Controller, kind="certificates.example.com/v1"):
+        owns = tuple(f"{plural}.example.com/v1" for plural in watched)
+
+        def plan(self, obj: View, observed: Observed, now: datetime) -> Any:
+            return Apply({"apiVersion": "example.com/v1", "kind": name, "metadata": {"name": "owned"}})
+
+    async with ControllerHarness.start() as s:
+        await s.start_controller(Applying)
+        obj = {"apiVersion": "example.com/v1", "kind": "Certificate", "metadata": {"name": "c", "namespace": "default"}}
+        await s.client.create(CERTIFICATES, obj)
+        await s.settle()
+        assert [owned["kind"] for owned in await s.objects(Kind("example.com", "v1", resource, name))] == [name]
+        assert len(await s.objects(CERTIFICATES)) == 1

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
+from os.path import commonprefix
 from typing import Any, ClassVar
 
 import msgspec
 
 from orchestrator.apimachinery import conditions
+from orchestrator.client.cache import Cache
 from orchestrator.client.kinds import Kind, find_kind, parse_kind
 from orchestrator.client.requests import delete, patch
 from orchestrator.client.view import View
@@ -128,7 +130,29 @@ class Controller(Reconciler):
         if built_in is not None:
             return built_in
         group, _, version = api_version.rpartition("/")
-        for cache in self.caches.values():
-            if (cache.kind.group, cache.kind.version) == (group, version):
-                return msgspec.structs.replace(cache.kind, kind=name)
+        caches = [cache for cache in self.caches.values() if cache.kind.api_version == api_version]
+        watched = _find_watched_kind(caches, name)
+        if watched is not None:
+            return msgspec.structs.replace(watched, kind=name)
         return Kind(group, version, name.lower() + "s", name)
+
+
+def _find_watched_kind(caches: Sequence[Cache], name: str) -> Kind | None:
+    """The kind called ``name`` among the caches of one group and version.
+
+    A kind that was given as text has only its plural. Such a kind is recognized by a regular plural of ``name``, else
+    by its cached objects, else, while its cache is empty, by the longest prefix that its plural shares with ``name``.
+    """
+    for cache in caches:
+        if cache.kind.kind == name:
+            return cache.kind
+    singular = name.lower()
+    unnamed = [cache for cache in caches if not cache.kind.kind]
+    for cache in unnamed:
+        if cache.kind.resource in (singular, f"{singular}s", f"{singular}es", f"{singular[:-1]}ies"):
+            return cache.kind
+    for cache in unnamed:
+        if len(cache) and cache.list()[0].rest.get("kind") == name:
+            return cache.kind
+    candidates = [cache.kind for cache in unnamed if not len(cache) and cache.kind.resource[0] == singular[:1]]
+    return max(candidates, key=lambda kind: len(commonprefix([kind.resource, singular])), default=None)  # noqa: RUF071
