@@ -97,3 +97,24 @@ def test_functions(text: str) -> None:
 )
 def test_failures(text: str, problem: str) -> None:
     assert problem in str(result(text))
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "18446744073709551615u / 1u == 18446744073709551615u",
+        "18446744073709551614u % 18446744073709551615u == 18446744073709551614u",
+        "type(7u / 2u) == uint && type(7u % 2u) == uint",
+        "type([1u].filter(x, x > 1u).sum()) == uint",
+    ],
+)
+def test_unsigned_arithmetic_stays_unsigned(text: str) -> None:
+    assert result(text) is True
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [("1u / 0u", "division by zero"), ("1u % 0u", "modulus by zero"), ("-9223372036854775808 / -1", "overflow")],
+)
+def test_integer_division_reports_its_errors(text: str, problem: str) -> None:
+    assert problem in result(text)

@@ -30,7 +30,7 @@ def _divide_integers(left: int, right: int) -> int:
     if not right:
         raise EvaluationError("division by zero")
     magnitude = abs(left) // abs(right)
-    return require_int64(magnitude if (left < 0) == (right < 0) else -magnitude)
+    return magnitude if (left < 0) == (right < 0) else -magnitude
 
 
 def _modulo_integers(left: int, right: int) -> int:
@@ -132,7 +132,7 @@ OPERATORS = (
     declare_function("_*_", "multiply_int64", "int int -> int", lambda a, b: require_int64(a * b)),
     declare_function("_*_", "multiply_uint64", "uint uint -> uint", lambda a, b: require_uint64(a * b)),
     declare_function("_/_", "divide_double", "double double -> double", _divide_doubles),
-    declare_function("_/_", "divide_int64", "int int -> int", _divide_integers),
+    declare_function("_/_", "divide_int64", "int int -> int", lambda a, b: require_int64(_divide_integers(a, b))),
     declare_function("_/_", "divide_uint64", "uint uint -> uint", lambda a, b: Uint(_divide_integers(a, b))),
     declare_function("_%_", "modulo_int64", "int int -> int", _modulo_integers),
     declare_function("_%_", "modulo_uint64", "uint uint -> uint", lambda a, b: Uint(_modulo_integers(a, b))),

@@ -13,6 +13,7 @@ from orchestrator.api.cel.values import (
     NOTHING,
     Duration,
     Optional,
+    Uint,
     are_equal,
     contains,
     count_steps,
@@ -40,7 +41,7 @@ def _sum_items(items: list[Any]) -> Any:
 
 
 def _make_sum_function(kind: str) -> Callable[[list[Any]], Any]:
-    zero: Any = {"double": 0.0, "duration": Duration(0)}.get(kind, 0)
+    zero: Any = {"uint": Uint(0), "double": 0.0, "duration": Duration(0)}.get(kind, 0)
     return lambda items: _sum_items(items) if items else zero
 
 
