@@ -13,6 +13,7 @@ import pytest
 
 from actors import Mailbox, Ref, Refused, System, child
 from orchestrator.store.etcd_api.server import EtcdGateway, GetGatewayUrl
+from orchestrator.store.etcd_backend.client import EtcdClient, EtcdUnavailable
 from orchestrator.store.etcd_backend.store import EtcdStore
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import (
@@ -147,3 +148,25 @@ async def test_an_etcd_that_is_not_there_is_said_to_be_unavailable() -> None:
         with pytest.raises(Refused) as caught:
             await made.store.ask(Batch([put("a/1")]), timeout=30)
         assert caught.value.code == "unavailable"
+
+
+@pytest.mark.real_loop
+async def test_a_store_whose_first_lease_grant_fails_takes_writes_that_may_be_retried() -> None:
+    class FailingFirstGrant(EtcdClient):
+        failed = False
+
+        async def call(self, path, body, *, safe=False):
+            if path == "lease/grant" and not self.failed:
+                self.failed = True
+                raise EtcdUnavailable("no leader")
+            return await super().call(path, body, safe=safe)
+
+    async with over_gateway() as made:
+        url = await made.system.ref("gateway").ask(GetGatewayUrl())
+        store = EtcdStore([url])
+        store._client = FailingFirstGrant([url])
+        ref = await made.system.spawn(child(lambda: store, name="second"))
+        await ref.ask(Batch([put("a/1")], request_id="retried"))
+        assert await keys(made) == ["a/1"]
+        stored_values = (await made.system.ref("store").ask(Range(""))).values
+        assert any(value.lease for value in stored_values), "the stored reply expires"

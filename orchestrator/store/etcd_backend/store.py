@@ -145,7 +145,8 @@ class EtcdStore(Actor):
             await asyncio.wait_for(filled, START_SECONDS)
         except TimeoutError:
             raise EtcdUnavailable(f"no etcd answers at {self._client.endpoints}: is it up?") from None
-        await self._renew_request_lease()
+        if not await self._renew_request_lease(START_SECONDS):
+            raise EtcdUnavailable(f"the etcd at {self._client.endpoints} grants no lease")
         self._batches = EtcdBatchWriter(self._client, self._mirror, self._prefix, lambda: self._request_lease)
         self._transactions = EtcdTxnRunner(self._client, self._mirror, self._prefix, lambda: self._request_lease)
         await self._await_read_barrier()
@@ -204,7 +205,7 @@ class EtcdStore(Actor):
             case _CheckCompaction():
                 self.context.task(self._compact_by_retention(), "compact")
             case _RenewLease():
-                self.context.task(self._renew_request_lease(), "lease")
+                self.context.task(self._renew_request_lease(REQUEST_LEASE_SECONDS / 2), "lease")
             case _:
                 assert_never(message)
         return None
@@ -395,13 +396,24 @@ class EtcdStore(Actor):
         response = await self._client.call("lease/leases", {}, safe=True)
         return [int(lease["ID"]) for lease in response.get("leases", []) if int(lease["ID"]) != self._request_lease]
 
-    async def _renew_request_lease(self) -> None:
+    async def _renew_request_lease(self, timeout_seconds: float) -> bool:
+        """Takes a new lease for stored replies, with retries. Returns whether etcd granted a lease in time."""
         try:
-            response = await self._client.call("lease/grant", {"TTL": str(REQUEST_LEASE_SECONDS)})
-        except (EtcdUnavailable, EtcdOutcomeUnknown) as error:
-            self.context.log.warning("a lease for retried requests", error=str(error))
-            return
-        self._request_lease = int(response["ID"])
+            self._request_lease = await asyncio.wait_for(self._grant_request_lease(), timeout_seconds)
+        except TimeoutError:
+            return False
+        return True
+
+    async def _grant_request_lease(self) -> int:
+        attempt = 0
+        while True:
+            try:
+                response = await self._client.call("lease/grant", {"TTL": str(REQUEST_LEASE_SECONDS)})
+                return int(response["ID"])
+            except (EtcdUnavailable, EtcdOutcomeUnknown) as error:
+                self.context.log.warning("a lease for retried requests", error=str(error))
+                await sleep_with_backoff(attempt)
+                attempt += 1
 
     # The rest
 
