@@ -148,7 +148,7 @@ class System(Runtime):
         return self
 
     async def __aexit__(
-        self, error_type: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
         block_task, self._block_task = self._block_task, None
         if self._escalated is None:

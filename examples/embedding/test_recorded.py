@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from orchestrator import Cluster
-from orchestrator.embedding.forks import recorded
+from orchestrator.testing import recorded
 
 FOLDER = Path(__file__).parent
 

@@ -86,7 +86,7 @@ async def run_operator(cluster: ClusterVerbs, path: Path, options: dict[str, Any
     settings = options.setdefault("settings", kopf.OperatorSettings())
     settings.watching.inactivity_timeout = QUIET_SECONDS
     settings.process.ultimate_exiting_timeout = None  # With a timeout, kopf would kill the test's process.
-    kinds = {handler.reason.value for handler in registry._webhook_servings.get_all_handlers()}
+    kinds = {handler.reason.value for handler in registry._webhooks.get_all_handlers()}
     if kinds:
         serving = cluster.webhooks()
         settings.admission.managed = WEBHOOK_CONFIGURATION_NAME

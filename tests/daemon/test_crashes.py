@@ -47,7 +47,7 @@ def test_two_threads_decode_a_type_for_the_first_time() -> None:
 
 
 def test_a_crash_leaves_a_traceback() -> None:
-    done = python("import signal, orchestrator.daemon.process as p; p.tune(); signal.raise_signal(signal.SIGSEGV)")
+    done = python("import signal, orchestrator.daemon.process as p; p.tune_process(); signal.raise_signal(signal.SIGSEGV)")
     assert done.returncode == -signal.SIGSEGV
     assert "Fatal Python error: Segmentation fault" in done.stderr
 

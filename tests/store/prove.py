@@ -25,7 +25,7 @@ SUMMARY = ROOT / "bench" / "results" / "store-simulation.json"
 SEEDS = 400_000
 SAVED_SEEDS = 500
 """The record is saved each time this many seeds have passed. An interrupted run repeats at most that many."""
-TRIED = ("orchestrator/store/raft", "orchestrator/store", "tests/store/simulation", "tests/store/checks")
+TRIED = ("orchestrator/store", "tests/store/simulation", "tests/store/checks")
 """Folders whose code decides the course of a simulated seed, and whether it passes."""
 
 
@@ -49,7 +49,7 @@ def fingerprint(root: Path = ROOT) -> str:
     """A hash of the simulated code that ignores whatever cannot change its behaviour: see ``outline``."""
     digest = sha256()
     for folder in TRIED:
-        for path in sorted((root / folder).glob("*.py")):
+        for path in sorted((root / folder).rglob("*.py")):
             digest.update(f"{path.relative_to(root)}\n{outline(path.read_text())}\n".encode())
     return digest.hexdigest()[:16]
 

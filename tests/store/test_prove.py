@@ -46,7 +46,7 @@ def test_a_failing_seed_ends_the_run_and_is_reported(tmp_path: Path, monkeypatch
 
 
 def of_module(root: Path, source: str) -> str:
-    folder = root / "orchestrator" / "raft"
+    folder = root / "orchestrator" / "store" / "raft"
     folder.mkdir(parents=True, exist_ok=True)
     (folder / "clock.py").write_text(source)
     return fingerprint(root)

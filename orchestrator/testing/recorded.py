@@ -1,0 +1,11 @@
+"""Restores the dump of a real cluster in an embedded cluster, or replays its audit log.
+
+This module is the public import path of ``orchestrator.embedding.forks.recorded``.
+"""
+
+from orchestrator.embedding.forks.recorded import AuditedWrite, Skipped, audited, load, replay, restore
+
+Act = AuditedWrite
+"""The released name of ``AuditedWrite``."""
+
+__all__ = ["Act", "AuditedWrite", "Skipped", "audited", "load", "replay", "restore"]
